@@ -47,6 +47,7 @@ export function copyBack(args: ParsedArguments, command: CommandContext): Promis
 /** Appends the events that only the context has to the table, with indexes above all others. */
 class WayBack implements Transfer {
   #shared: number
+  #highestDrawn: number | undefined
   /** The aggregates whose later events `--skip` has left in the table. */
   readonly #cutAggregates = new Set<string | null>()
   readonly #encryptedFields = new Set<string>()
@@ -80,18 +81,7 @@ class WayBack implements Transfer {
 
   /** Throws unless all events in the range can be written, before any is. */
   async check(range: TokenRange): Promise<void> {
-    const { table } = this.sides
-    this.#checkWritable()
-    if (!(await table.mayAppend(this.sequences)))
-      throw new Error(
-        `The user of ${table.database.name} needs the primary, and all privileges on ${table.table.name} and ${formatList(this.sequences)}`
-      )
-    for (const index of this.migration.args
-      .list('skip')
-      .map(Number)
-      .filter(index => this.sides.sorter.order.known.has(index)))
-      for (const row of await table.rows([index], 1))
-        if (!(row instanceof Error)) this.#cutAggregates.add(row.aggregateId)
+    await this.#prepare()
     const progress = this.migration.progress(`Checking ${this.sides.context}`)
     for await (const events of this.log.read(range)) {
       this.#toRows(events)
@@ -113,6 +103,7 @@ class WayBack implements Transfer {
     const { table, sorter, rows, rate, format, context } = this.sides
     const range = { from: this.#shared, to: await this.checkTable(isThorough) }
     if (range.to === range.from) return 0
+    await this.#prepare()
     const progress = this.migration.progress(`Copying ${context}`)
     for await (const events of this.log.read(range)) {
       const firstIndex = this.#nextIndex()
@@ -143,6 +134,23 @@ class WayBack implements Transfer {
     ].join('\n')
   }
 
+  /** Throws unless the table can be appended to. A run that finds no new events needs none of this. */
+  async #prepare(): Promise<void> {
+    if (this.#highestDrawn !== undefined) return
+    const { table, sorter } = this.sides
+    this.#checkWritable()
+    if (!(await table.mayAppend(this.sequences)))
+      throw new Error(
+        `The user of ${table.database.name} needs the primary, and all privileges on ${table.table.name} and ${formatList(this.sequences)}`
+      )
+    const skipped = this.migration.args.list('skip').map(Number)
+    for (const index of skipped.filter(index => sorter.order.known.has(index))) {
+      const [row] = await table.rows([index], 1)
+      if (!(row instanceof Error)) this.#cutAggregates.add(row!.aggregateId)
+    }
+    this.#highestDrawn = await table.highestDrawn(this.sequences)
+  }
+
   /** Like `EventTable.append`. */
   async #append(events: readonly LogEvent[], firstIndex: number): Promise<boolean> {
     try {
@@ -155,8 +163,9 @@ class WayBack implements Transfer {
     }
   }
 
+  /** An index is never used again, even if its row has been deleted, because a processor may have passed it. */
   #nextIndex(): number {
-    return Math.max(0, this.sides.sorter.order.known.max) + 1
+    return Math.max(this.#highestDrawn ?? 0, this.sides.sorter.order.known.max) + 1
   }
 
   #toRows(events: readonly LogEvent[]): EventRow[] {

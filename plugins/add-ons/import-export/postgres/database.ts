@@ -83,8 +83,9 @@ export class Database {
     url: string,
     private readonly options: DatabaseOptions
   ) {
-    const { currentSchema, sslmode = process.env.PGSSLMODE, ...config } = parseUrl(url)
-    this.#mayUsePlaintext = sslmode === 'prefer' || (sslmode === undefined && config.ssl === undefined)
+    const { currentSchema, sslmode, ...config } = parseUrl(url)
+    this.#mayUsePlaintext =
+      (config.ssl === undefined ? (process.env.PGSSLMODE ?? 'prefer') : sslmode) === 'prefer'
     this.schema = currentSchema
     const { host, port, database, user } = new pg.Client(config)
     if (!user) throw new UsageError("Name the database's user, as in postgres://USER@HOST:5432/NAME")

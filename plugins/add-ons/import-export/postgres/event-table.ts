@@ -242,6 +242,19 @@ export class EventTable {
     return rows.flat()
   }
 
+  /** Returns the highest index that an instance can have got from these sequences, or 0. */
+  async highestDrawn(sequences: readonly string[]): Promise<number> {
+    let highest = 0
+    for (const sequence of sequences) {
+      const [row] = await this.database.read<[number]>(
+        `SELECT last_value + seqincrement - 1 FROM ${sequence}, pg_sequence WHERE seqrelid = $1::regclass AND is_called`,
+        [sequence]
+      )
+      highest = Math.max(highest, row?.[0] ?? 0)
+    }
+    return highest
+  }
+
   /** Returns whether the user may call `append`. */
   async mayAppend(sequences: readonly string[]): Promise<boolean> {
     const [row] = await this.database.read<[boolean]>(

@@ -18,7 +18,8 @@ export interface SwitchOver {
 
 /** What earlier switch-overs tell about a table of tokens. */
 export interface History {
-  readonly last: SwitchOver | undefined
+  /** The last switch-over of each processor with each context, the newest first. One table may serve several event stores. */
+  readonly switchOvers: readonly (SwitchOver & { readonly processor: string })[]
   /** How the application wrote gaps. */
   readonly gapsForm: GapsForm
 }
@@ -37,16 +38,23 @@ export async function hasKeptTable(query: Query, table: Named): Promise<boolean>
 }
 
 export async function readHistory(query: Query, table: Named): Promise<History> {
-  if (!(await hasKeptTable(query, table))) return { last: undefined, gapsForm: undefined }
-  const [last] = await query<[Destination, string, number, string]>(
-    `SELECT destination, context, events, order_digest FROM ${keptTable(table)} WHERE table_name = $1 ORDER BY id DESC LIMIT 1`,
+  if (!(await hasKeptTable(query, table))) return { switchOvers: [], gapsForm: undefined }
+  const rows = await query<[string, Destination, string, number, string]>(
+    `SELECT processor, destination, context, events, order_digest FROM ${keptTable(table)}
+     WHERE id IN (SELECT max(id) FROM ${keptTable(table)} WHERE table_name = $1 GROUP BY processor, context) ORDER BY id DESC`,
     [table.name]
   )
   const [withGaps] = await query<[Buffer]>(
     `SELECT token FROM ${keptTable(table)} WHERE position('"gaps"' in token) > 0 ORDER BY id DESC LIMIT 1`
   )
   return {
-    last: last && { destination: last[0], context: last[1], events: last[2], orderDigest: last[3] },
+    switchOvers: rows.map(([processor, destination, context, events, orderDigest]) => ({
+      processor,
+      destination,
+      context,
+      events,
+      orderDigest
+    })),
     gapsForm: gapsFormOf(withGaps?.[0].toString() ?? '')
   }
 }

@@ -20,6 +20,7 @@ const GAPS_MAX = 1000
 const NEUTRAL_CLASS = /\.(ConfigToken|FirstTrackingToken|LatestTrackingToken)$/
 const VERSION_5_CLASS = /^org\.axonframework\.messaging\./
 const MUST_CATCH_UP = 'has to catch up: start it without traffic, wait, and stop it again'
+const IF_LOST = 'If that copy is lost, see "The way back" in docs/how-to/migrate-from-postgresql.md'
 
 export interface TokenOptions {
   readonly destination: Destination
@@ -145,7 +146,8 @@ function convert(entry: TokenEntry, history: History | undefined, options: Token
   const isDeadLetter = entry.table.claim === undefined
   const all = selectParts(entry, options)
   for (const { position } of all)
-    if ('globalIndex' in position && !isDeadLetter) checkOrigin(position.globalIndex, history, options)
+    if ('globalIndex' in position && !isDeadLetter)
+      checkOrigin(entry.processor, position.globalIndex, history, options)
   const parts = all.filter(part => mustChange(part, options))
   if (parts.length === 0) return undefined
   if (options.isDcb && VERSION_5_CLASS.test(token.type))
@@ -186,24 +188,35 @@ function selectParts({ token }: TokenEntry, { multiSources }: TokenOptions): Tok
 }
 
 /** Throws unless a token of a server can be one of this context. In any other, the same number means other events. */
-function checkOrigin(globalIndex: number, history: History | undefined, options: TokenOptions): void {
+function checkOrigin(
+  processor: string,
+  globalIndex: number,
+  history: History | undefined,
+  options: TokenOptions
+): void {
   const { destination, context, order, shared, isContextAhead } = options
-  const last = history?.last?.destination === 'myelin' ? history.last : undefined
+  const all = history?.switchOvers ?? []
+  // A processor that was added after the switch-over reads what the others in its table read.
+  const own = all.some(other => other.processor === processor)
+    ? all.filter(other => other.processor === processor)
+    : all
+  const current = own.filter(other => other.destination === 'myelin')
+  const last = current.find(other => other.context === context) ?? current[0]
   const isUnused = destination === 'myelin' && !isContextAhead
   if (last === undefined) {
     if (isUnused)
       throw new Obstacle('already has the token of an event server, which no switch-over has given it')
   } else if (last.context !== context)
     throw new Obstacle(
-      `was switched over to context ${last.context}, not to ${context}. Choose that one with -c`
+      `was switched over to context ${last.context}, not to ${context}. Choose that one with -c. ${IF_LOST}`
     )
-  else if (
-    last.events > shared ||
-    order.digest(last.events) !== last.orderDigest ||
-    (isUnused && globalIndex >= last.events)
-  )
+  else if (last.events > shared || order.digest(last.events) !== last.orderDigest)
     throw new Obstacle(
-      `was switched over to another copy of context ${context}, whose events or order differ. Use that copy`
+      `was switched over to another copy of context ${context}, whose events or order differ. ${IF_LOST}`
+    )
+  else if (isUnused && globalIndex >= last.events)
+    throw new Obstacle(
+      'has read events that were appended after its switch-over, perhaps in another copy. If you have begun to go back, finish that for its database with "myelin export --to URL --switch-over"'
     )
 }
 

@@ -4,7 +4,7 @@ import { runMyelin } from '../../../../support/command-line.js'
 import { filesWith } from '../../../../support/files-with.js'
 import { testDirectory } from '../../../../support/test-directory.js'
 import { Context, classicEvent, RunningCommand } from '../fixture.js'
-import { Servers, type Shop, TIME } from './fixture.js'
+import { EVENT_TABLE, Servers, type Shop, TIME } from './fixture.js'
 
 const SWITCH_OVER = ['--switch-over', '--yes']
 
@@ -62,22 +62,22 @@ t.test('the way back to PostgreSQL', needsPostgres, async t => {
       await shop.setToken('orders', { globalIndex: 6 })
       t.match(await command.signal('SIGINT'), { exitCode: 0, output: /has 1 scheduled event/ })
       t.strictSame(await rowsFrom(shop, 53), [
-        [53, 'Order', 'a', 3, null, '2026-03-01T12:00:00.000Z', '{"n":3}', '{"u":"03"}'],
-        [54, null, 'plain', 0, null, '2026-03-01T12:00:00.000Z', '{"n":0}', '{"count":7}']
+        [102, 'Order', 'a', 3, null, '2026-03-01T12:00:00.000Z', '{"n":3}', '{"u":"03"}'],
+        [103, null, 'plain', 0, null, '2026-03-01T12:00:00.000Z', '{"n":0}', '{"count":7}']
       ])
       const tokens = {
-        orders: { index: 54, gaps: [] },
+        orders: { index: 103, gaps: [] },
         stopped: { index: 51, gaps: [4] },
         first: { index: -1, gaps: [] }
       }
       t.strictSame(await shop.tokens(), tokens)
       t.strictSame(
         await shop.query(`SELECT nextval('domain_event_entry_seq')::int`),
-        [[104]],
-        'Hibernate 6 continues with 55'
+        [[153]],
+        'Hibernate 6 continues with 104'
       )
 
-      await shop.insert([55, 'a', 4])
+      await shop.insert([104, 'a', 4])
       t.match(await shop.export(...SWITCH_OVER), { exitCode: 0, output: /already converted/ })
       t.strictSame(await shop.tokens(), tokens)
       t.match(await shop.import(...SWITCH_OVER), { exitCode: 0, output: /already has 7 of them/ })
@@ -114,6 +114,34 @@ t.test('the way back to PostgreSQL', needsPostgres, async t => {
     await shop.query('UPDATE tokens_replaced_by_myelin SET context = $1', other)
     t.match(await back(other), { exitCode: 1, errors: /another copy of context .* order differ/ })
     t.strictSame(await shop.tokens(), { orders: { globalIndex: 1 }, foreign: { globalIndex: 0 } })
+  })
+
+  t.test('tells apart two event stores whose processors share a table of tokens', async t => {
+    const [shop, second] = [await servers.create(t), await servers.create(t, EVENT_TABLE)]
+    for (const store of [shop, second]) await store.insert([1, 'a', 0])
+    for (const name of ['one', 'two']) await shop.setToken(name, { index: 1, gaps: [] })
+    const shared = [...SWITCH_OVER, '--token-store', shop.url]
+    t.has(await shop.import(...shared, '--except', 'two'), { exitCode: 0 })
+    t.match(await second.import(...shared, '--except', 'one'), {
+      exitCode: 0,
+      output: /has events of its own/
+    })
+    t.match(await second.export(...shared), {
+      exitCode: 1,
+      errors: `one was switched over to context ${shop.name}`
+    })
+    t.has(await shop.export(...shared, '--except', 'two'), { exitCode: 0 })
+  })
+
+  t.test('does not reuse the index of a deleted row, which a processor may have passed', async t => {
+    const shop = await servers.create(t)
+    await shop.insert([1, 'a', 0])
+    t.has(await shop.import(), { exitCode: 0 })
+    await (await shop.context()).append(classicEvent('a', 1))
+    await shop.insert([2, 'forgotten', 0])
+    await shop.query('DELETE FROM domain_event_entry WHERE global_index = 2')
+    t.has(await shop.export(), { exitCode: 0 })
+    t.equal((await rowsFrom(shop, 3)).length, 1)
   })
 
   t.test('names the events that would collide with rows', async t => {
