@@ -48,7 +48,9 @@ await t.test('the product compiles and builds', t =>
 
 await t.test('three nodes form a cluster with TLS and access control', async t => {
   const properties = await nodes.autocluster('a')
-  await Promise.all(NAMES.map(name => nodes.start(name, { checkout, properties })))
+  const start = (name: string) =>
+    nodes.start(name, { checkout, properties: { ...properties, 'axoniq.axonserver.tags.zone': name } })
+  await Promise.all(NAMES.map(start))
   t.match(nodes.server('a').output, /loaded built-in plugins plugins=(?!.*(backup|dashboard|search))/)
   await until('all nodes are members of a healthy cluster', async () => {
     const { output } = await myelin('contexts', ...asOperator('c'))
@@ -72,12 +74,16 @@ t.test(
       `-Djavax.net.ssl.trustStore=${trustStore}`,
       `-Djavax.net.ssl.trustStorePassword=${password}`,
       `-Dtoken=${security.client.token}`,
+      // The checks use a handler as soon as it is acknowledged. Only its own node knows it by then, so all clients must share one.
+      '-Dzone=b',
       ...['-cp', await javaProject('connector', '2025.2.1'), 'myelin.compat.Main'],
       ...['localhost', `${nodes.server('b').grpcPort}`]
     ])
     t.teardown(() => java.kill())
     for (const mode of ['append 100', 'verify 100', 'messages']) java.send(mode)
     reportChecks(t, await java.end(DEADLINE_MS), 16)
+    const hadClients = (name: string) => /\b(handling|answers-.|asking)-\d/.test(nodes.server(name).output)
+    t.strictSame(NAMES.filter(hadClients), ['b'])
   }
 )
 

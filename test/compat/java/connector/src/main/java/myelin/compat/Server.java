@@ -33,6 +33,10 @@ final class Server {
         if (token != null) {
             builder.token(token).useTransportSecurity();
         }
+        String zone = System.getProperty("zone");
+        if (zone != null) {
+            builder.clientTag("zone", zone);
+        }
         AxonServerConnectionFactory factory = builder.build();
         clients.add(factory);
         AxonServerConnection connection = factory.connect("default");
