@@ -52,6 +52,8 @@ const DESTRUCTIVE = [
   'continue-alone',
   'convert-context -c default',
   'erase -a o1',
+  'export --to postgres://shop@127.0.0.1:1/shop --switch-over',
+  'import --from postgres://shop@127.0.0.1:1/shop --switch-over',
   'quarantine purge x',
   'repair -c default --accept-loss',
   'set-node-role -n x -r MESSAGING_ONLY',

@@ -79,6 +79,8 @@ const importCommand: NamedCommand = {
   ],
   example: 'import --from axonserver:8124 --all --follow',
   failureCode: 1,
+  confirmation: args =>
+    args.has('switch-over') && args.values('from').some(isDatabaseUrl) ? 'after-preview' : undefined,
   async run(args, server, warn, terminal) {
     if (isDatabaseUrl(args.text('file') ?? ''))
       throw new UsageError('Name a database with --from, not with -f')
@@ -141,6 +143,7 @@ const exportCommand: NamedCommand = {
   ],
   example: 'export -c orders -f orders.jsonl',
   failureCode: 1,
+  confirmation: args => (args.has('switch-over') && args.isGiven('to') ? 'after-preview' : undefined),
   async run(args, server, warn, terminal) {
     if ([args.text('file') ?? '', ...args.values('from')].some(isDatabaseUrl))
       throw new UsageError('Name a database with --to')

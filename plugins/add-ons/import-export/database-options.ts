@@ -1,5 +1,4 @@
 /** The options of a migration from or to PostgreSQL. This file is loaded with every command, so it must not import the driver. */
-import { YES_OPTION } from '../../../src/cli/commands/admin/prompts.js'
 import { type OptionDefinition, type ParsedArguments, UsageError } from '../../../src/cli/options.js'
 
 export const DATABASE_OPTIONS: readonly OptionDefinition[] = [
@@ -33,8 +32,7 @@ export const DATABASE_OPTIONS: readonly OptionDefinition[] = [
   {
     flags: '--multi-source <names...>',
     description: 'PostgreSQL: the source that moves, for processors that read several'
-  },
-  YES_OPTION
+  }
 ]
 
 /** Any URL or connection string counts, so that one that is not supported gets a clear refusal which does not repeat its password. */

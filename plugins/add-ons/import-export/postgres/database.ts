@@ -149,7 +149,7 @@ export class Database {
   async #transaction<T>(mode: string, work: (query: Query) => Promise<T>): Promise<T> {
     this.options.signal.throwIfAborted()
     const client = await this.#connect().catch(error => {
-      throw new DatabaseError(this.name, error)
+      throw new DatabaseError(`cannot connect to ${this.name}`, error)
     })
     this.#hasConnected = true
     const query: Query = (sql, values, keep) => this.#run(client, sql, values, keep)

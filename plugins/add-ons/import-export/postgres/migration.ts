@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { confirmName, isPrompting, requireConfirmable } from '../../../../src/cli/commands/admin/prompts.js'
+import { confirmName, isPrompting } from '../../../../src/cli/commands/admin/prompts.js'
 import { type ParsedArguments, UsageError } from '../../../../src/cli/options.js'
 import { counted, Progress } from '../../../../src/cli/progress.js'
 import { type CommandContext, Connections } from '../connections.js'
@@ -69,8 +69,6 @@ export class Migration implements Invocation {
     destination: Destination,
     work: (migration: Migration) => Promise<object>
   ): Promise<undefined> {
-    if (args.has('switch-over') && !args.has('dry-run'))
-      requireConfirmable(args, '--switch-over changes the tokens of the applications.')
     const migration = new Migration(args, command, destination)
     try {
       const summary = {
