@@ -242,7 +242,7 @@ export class EventTable {
     return rows.flat()
   }
 
-  /** Returns the highest index that an instance can have got from these sequences, or 0. */
+  /** Returns the highest index that these sequences may have handed out, or 0. */
   async highestDrawn(sequences: readonly string[]): Promise<number> {
     let highest = 0
     for (const sequence of sequences) {

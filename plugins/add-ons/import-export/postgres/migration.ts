@@ -125,9 +125,9 @@ export class Migration implements Invocation {
   /** Ends a dry run. With `--switch-over`, it fails if that would be refused even after the applications have stopped. */
   async finishDryRun(transfer: Transfer): Promise<void> {
     const hasObstacles = await this.previewSwitchOver(transfer)
-    const verdict = `The events can be copied${hasObstacles ? ', but the switch-over would be refused' : ''}. Nothing was written`
-    if (hasObstacles && this.args.has('switch-over')) throw new Error(verdict)
-    this.say('', `${verdict}.`)
+    const summary = `The events can be copied${hasObstacles ? ', but the switch-over would be refused' : ''}. Nothing was written`
+    if (hasObstacles && this.args.has('switch-over')) throw new Error(summary)
+    this.say('', `${summary}.`)
   }
 
   /** Follows the source if asked to, and then checks that the copy is complete, or switches over. */
@@ -206,7 +206,7 @@ export class Migration implements Invocation {
         )
       return growth
     }
-    // The answer to a question may take minutes, so the check that counts comes after it.
+    // The user may take minutes to confirm, so all holes are searched only after the prompt.
     const asks = isPrompting(this.args)
     const { conversion, obstacles } = await this.#reviewSwitchOver(transfer, !asks)
     if (obstacles.length > 0) return obstacles

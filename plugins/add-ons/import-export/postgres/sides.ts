@@ -105,7 +105,7 @@ export async function openSides(
   }
 }
 
-/** Returns the refusal of sides that both have events after the first `shared` ones. */
+/** Returns the error for a table and a context that have diverged after `shared` events. */
 export async function divergedError({ table, rows, sorter, log }: Sides, shared: number): Promise<Error> {
   const count = sorter.order.length - shared
   const indexes = sorter.order.indexesOf({ from: shared, to: shared + Math.min(count, SELECTED_ROWS_MAX) })
