@@ -1,4 +1,10 @@
-import { generateKeyPairSync, type KeyObject, randomUUID } from 'node:crypto'
+import {
+  createPrivateKey,
+  createPublicKey,
+  generateKeyPairSync,
+  type KeyObject,
+  randomUUID
+} from 'node:crypto'
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http'
 import { type JWTPayload, SignJWT } from 'jose'
 import Provider from 'oidc-provider'
@@ -17,7 +23,13 @@ export interface SigningKey {
 }
 
 export function newKey(): SigningKey {
-  return { kid: randomUUID(), ...generateKeyPairSync('rsa', { modulusLength: 2048 }) }
+  // A generated KeyObject shares a lock with the job that made it. Node 20 deadlocks if it collects that job during an export as JWK.
+  const { privateKey: pem } = generateKeyPairSync('rsa', {
+    modulusLength: 2048,
+    publicKeyEncoding: { type: 'spki', format: 'pem' },
+    privateKeyEncoding: { type: 'pkcs8', format: 'pem' }
+  })
+  return { kid: randomUUID(), privateKey: createPrivateKey(pem), publicKey: createPublicKey(pem) }
 }
 
 /** A real OpenID provider. It is on 127.0.0.1, which for a browser is another site than the `localhost` of a node. */
