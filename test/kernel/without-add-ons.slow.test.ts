@@ -74,8 +74,7 @@ t.test(
       `-Djavax.net.ssl.trustStore=${trustStore}`,
       `-Djavax.net.ssl.trustStorePassword=${password}`,
       `-Dtoken=${security.client.token}`,
-      // The checks use a handler as soon as it is acknowledged. Only its own node knows it by then, so all clients must share one.
-      '-Dzone=b',
+      `-Dzones=${NAMES}`,
       ...['-cp', await javaProject('connector', '2025.2.1'), 'myelin.compat.Main'],
       ...['localhost', `${nodes.server('b').grpcPort}`]
     ])
@@ -83,7 +82,7 @@ t.test(
     for (const mode of ['append 100', 'verify 100', 'messages']) java.send(mode)
     reportChecks(t, await java.end(DEADLINE_MS), 16)
     const hadClients = (name: string) => /\b(handling|answers-.|asking)-\d/.test(nodes.server(name).output)
-    t.strictSame(NAMES.filter(hadClients), ['b'])
+    t.strictSame(NAMES.filter(hadClients), NAMES, 'the messages have crossed nodes')
   }
 )
 

@@ -15,6 +15,7 @@ import io.axoniq.axonserver.grpc.command.CommandResponse;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
+import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
@@ -38,7 +39,7 @@ final class CommandChecks {
     }
 
     private static void echo(CommandChannel handler, CommandChannel sender) throws Exception {
-        Registration registration = register(handler, "echo", "echo:");
+        Registration registration = register(handler, sender, "echo", "echo:");
         List<CompletableFuture<CommandResponse>> answers = new ArrayList<>();
         for (int i = 0; i < 1000; i++) {
             answers.add(sender.sendCommand(Messages.command("echo", "" + i)));
@@ -58,7 +59,7 @@ final class CommandChecks {
     }
 
     private static void cancelled(CommandChannel handler, CommandChannel sender) throws Exception {
-        Registration registration = register(handler, "once", "");
+        Registration registration = register(handler, sender, "once", "");
         equal("", sender.sendCommand(Messages.command("once", "")).get(5, TimeUnit.SECONDS).getErrorCode());
         registration.cancel().get(5, TimeUnit.SECONDS);
         Checks.eventually("the handler is unregistered", () ->
@@ -73,7 +74,7 @@ final class CommandChecks {
                         .setErrorMessage(ErrorMessage.newBuilder().setMessage("no stock").addDetails("detail"))
                         .setPayload(Messages.payload("com.acme.Problem", "{}"))
                         .build()), 100, "fails");
-        registration.awaitAck(5, TimeUnit.SECONDS);
+        awaitKnown(registration, handler, sender);
         CommandResponse answer = sender.sendCommand(Messages.command("fails", "")).get(5, TimeUnit.SECONDS);
         equal("AXONIQ-4002", answer.getErrorCode());
         equal("no stock", answer.getErrorMessage().getMessage());
@@ -82,8 +83,8 @@ final class CommandChecks {
     }
 
     private static void routing(CommandChannel first, CommandChannel second, CommandChannel sender) throws Exception {
-        Registration one = register(first, "routed", "1:");
-        Registration two = register(second, "routed", "2:");
+        Registration one = register(first, sender, "routed", "1:");
+        Registration two = register(second, sender, "routed", "2:");
         Set<String> handlers = ConcurrentHashMap.newKeySet();
         for (int key = 0; key < 50; key++) {
             Set<String> ofKey = ConcurrentHashMap.newKeySet();
@@ -113,7 +114,7 @@ final class CommandChecks {
             }
             return release.thenApply(nothing -> Messages.answer(command, "done"));
         }, 100, "slow");
-        registration.awaitAck(5, TimeUnit.SECONDS);
+        awaitKnown(registration, leaving.commandChannel(), sender);
         List<CompletableFuture<CommandResponse>> answers = new ArrayList<>();
         for (int i = 0; i < 10; i++) {
             answers.add(sender.sendCommand(Messages.command("slow", "")));
@@ -136,10 +137,22 @@ final class CommandChecks {
         isTrue(!leaving.isConnected(), "disconnected");
     }
 
-    private static Registration register(CommandChannel channel, String name, String prefix) throws Exception {
+    private static Registration register(CommandChannel channel, CommandChannel sender, String name, String prefix) throws Exception {
         Registration registration = channel.registerCommandHandler(command -> CompletableFuture.completedFuture(
                 Messages.answer(command, prefix + Messages.text(command.getPayload()))), 100, name);
-        registration.awaitAck(5, TimeUnit.SECONDS);
+        awaitKnown(registration, channel, sender);
         return registration;
+    }
+
+    /** The acknowledgement comes from the handler's own node. Other nodes learn of a stream's registrations in order, so a later one tells. */
+    private static void awaitKnown(Registration registration, CommandChannel channel, CommandChannel sender) throws Exception {
+        registration.awaitAck(5, TimeUnit.SECONDS);
+        if (!Server.isCluster()) {
+            return;
+        }
+        String name = UUID.randomUUID().toString();
+        Registration later = channel.registerCommandHandler(command -> CompletableFuture.completedFuture(Messages.answer(command, "")), 100, name);
+        Checks.eventually("the sender's node knows the handler", () -> sender.sendCommand(Messages.command(name, "")).join().getErrorCode().isEmpty());
+        later.cancel().get(5, TimeUnit.SECONDS);
     }
 }

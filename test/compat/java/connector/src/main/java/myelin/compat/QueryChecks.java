@@ -1,7 +1,6 @@
 package myelin.compat;
 
 import static myelin.compat.Checks.equal;
-import static myelin.compat.Checks.isTrue;
 
 import io.axoniq.axonserver.connector.Registration;
 import io.axoniq.axonserver.connector.ReplyChannel;
@@ -22,6 +21,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.TreeSet;
+import java.util.UUID;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.TimeUnit;
@@ -46,7 +46,7 @@ final class QueryChecks {
     }
 
     private static void pointToPoint(QueryChannel handler, QueryChannel asking) throws Exception {
-        Registration registration = register(handler, "find", new Answering("found:"));
+        Registration registration = register(handler, asking, "find", new Answering("found:"));
         for (int i = 0; i < 500; i++) {
             try (ResultStream<QueryResponse> results = asking.query(Messages.query("find", "" + i))) {
                 QueryResponse answer = results.nextIfAvailable(5, TimeUnit.SECONDS);
@@ -64,8 +64,8 @@ final class QueryChecks {
     }
 
     private static void scatterGather(QueryChannel first, QueryChannel second, QueryChannel asking) throws Exception {
-        Registration one = register(first, "both", new Answering("a"));
-        Registration two = register(second, "both", new Answering("b"));
+        Registration one = register(first, asking, "both", new Answering("a"));
+        Registration two = register(second, asking, "both", new Answering("b"));
         Set<String> answers = new TreeSet<>();
         try (ResultStream<QueryResponse> results = asking.query(Messages.query("both", ""))) {
             answers.add(Messages.text(results.nextIfAvailable(5, TimeUnit.SECONDS).getPayload()));
@@ -78,8 +78,8 @@ final class QueryChecks {
     }
 
     private static void oneFails(QueryChannel first, QueryChannel second, QueryChannel asking) throws Exception {
-        Registration one = register(first, "mixed", new Answering("fine"));
-        Registration two = register(second, "mixed", (query, replies) -> {
+        Registration one = register(first, asking, "mixed", new Answering("fine"));
+        Registration two = register(second, asking, "mixed", (query, replies) -> {
             replies.sendLast(QueryResponse.newBuilder().setRequestIdentifier(query.getMessageIdentifier())
                     .setErrorCode("AXONIQ-5001").setErrorMessage(ErrorMessage.newBuilder().setMessage("broken")).build());
         });
@@ -101,7 +101,7 @@ final class QueryChecks {
 
     private static void subscription(QueryChannel handler, QueryChannel asking) throws Exception {
         Answering answering = new Answering("initial:");
-        Registration registration = register(handler, "watch", answering);
+        Registration registration = register(handler, asking, "watch", answering);
         SubscriptionQueryResult result = asking.subscriptionQuery(Messages.query("watch", "x"), Messages.payload("update", ""), 100, 25);
         Checks.eventually("the handler has received the subscription", () -> answering.subscribers.size() == 1);
         equal("initial:x", Messages.text(result.initialResult().get(5, TimeUnit.SECONDS).getPayload()));
@@ -119,7 +119,7 @@ final class QueryChecks {
 
     private static void manySubscriptions(QueryChannel handler, QueryChannel asking) throws Exception {
         Answering answering = new Answering("initial:");
-        Registration registration = register(handler, "often", answering);
+        Registration registration = register(handler, asking, "often", answering);
         for (int i = 0; i < 1000; i++) {
             SubscriptionQueryResult result =
                     asking.subscriptionQuery(Messages.query("often", "" + i), Messages.payload("update", ""), 100, 10);
@@ -131,7 +131,7 @@ final class QueryChecks {
     }
 
     private static void manyStreams(QueryChannel handler, QueryChannel asking) throws Exception {
-        Registration registration = register(handler, "endless", (query, replies) -> replies.send(Messages.answer(query, "first")));
+        Registration registration = register(handler, asking, "endless", (query, replies) -> replies.send(Messages.answer(query, "first")));
         ProcessingInstruction streaming = ProcessingInstruction.newBuilder().setKey(ProcessingKey.CLIENT_SUPPORTS_STREAMING)
                 .setValue(MetaDataValue.newBuilder().setBooleanValue(true)).build();
         List<ResultStream<QueryResponse>> streams = new CopyOnWriteArrayList<>();
@@ -149,11 +149,25 @@ final class QueryChecks {
         registration.cancel().get(5, TimeUnit.SECONDS);
     }
 
-    private static Registration register(QueryChannel channel, String name, QueryHandler handler) throws Exception {
+    private static Registration register(QueryChannel channel, QueryChannel asking, String name, QueryHandler handler) throws Exception {
         Registration registration = channel.registerQueryHandler(handler, new QueryDefinition(name, String.class));
         registration.awaitAck(5, TimeUnit.SECONDS);
-        isTrue(true, name);
+        if (Server.isCluster()) {
+            // As with commands, a later registration tells that the caller's node knows this one.
+            String marker = UUID.randomUUID().toString();
+            Registration later = channel.registerQueryHandler(new Answering(""), new QueryDefinition(marker, String.class));
+            Checks.eventually("the caller's node knows the handler", () -> isAnswered(asking, marker));
+            later.cancel().get(5, TimeUnit.SECONDS);
+        }
         return registration;
+    }
+
+    private static boolean isAnswered(QueryChannel asking, String name) {
+        try (ResultStream<QueryResponse> results = asking.query(Messages.query(name, ""))) {
+            return results.nextIfAvailable(5, TimeUnit.SECONDS).getErrorCode().isEmpty();
+        } catch (InterruptedException interrupted) {
+            throw new IllegalStateException(interrupted);
+        }
     }
 
     /** Responds with a prefix followed by the query's payload, and tracks subscribers so that they can be sent updates. */

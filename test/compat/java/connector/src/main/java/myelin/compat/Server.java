@@ -10,6 +10,9 @@ import java.util.concurrent.TimeUnit;
 /** The server under test, and the client connections that were opened to it. With the system property `token`, they use it and TLS. */
 final class Server {
 
+    /** The tags `zone` of a cluster's nodes, over which the clients are spread in turn. Null for a single node. */
+    private static final String ZONES = System.getProperty("zones");
+
     private final String host;
     private final int port;
     private final List<AxonServerConnectionFactory> clients = new ArrayList<>();
@@ -17,6 +20,10 @@ final class Server {
     Server(String host, int port) {
         this.host = host;
         this.port = port;
+    }
+
+    static boolean isCluster() {
+        return ZONES != null;
     }
 
     AxonServerConnection connect(String component, String clientId) {
@@ -33,9 +40,9 @@ final class Server {
         if (token != null) {
             builder.token(token).useTransportSecurity();
         }
-        String zone = System.getProperty("zone");
-        if (zone != null) {
-            builder.clientTag("zone", zone);
+        if (isCluster()) {
+            String[] zones = ZONES.split(",");
+            builder.clientTag("zone", zones[clients.size() % zones.length]);
         }
         AxonServerConnectionFactory factory = builder.build();
         clients.add(factory);
