@@ -9,9 +9,18 @@ export interface Terminal {
   showStatus(status: string): void
   /**
    * Returns a signal that the next SIGINT or SIGTERM aborts, instead of ending the process. A second one ends it. A command that goes on
-   * after an interruption calls this again, and only the newest signal counts.
+   * after an interruption calls this again, and only the newest signal counts. Its `reason` is an `Interruption`.
    */
   interruption(): AbortSignal
+}
+
+/** Says which signal has interrupted a command. */
+export class Interruption extends Error {
+  override readonly name = 'AbortError'
+
+  constructor(readonly signalName: NodeJS.Signals) {
+    super(`Interrupted by ${signalName}`)
+  }
 }
 
 /** What the user reads, and the name that the user then types. Undefined if the invocation destroys nothing. */

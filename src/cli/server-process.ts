@@ -2,6 +2,7 @@ import module from 'node:module'
 import { constants } from 'node:os'
 import { setFlagsFromString } from 'node:v8'
 import { escapeControls, type Kernel } from '../kernel/index.js'
+import { Interruption } from './cli-command.js'
 import { hasNodeOption } from './heap-limits.js'
 
 /** A shutdown request, triggered by a signal. */
@@ -30,7 +31,9 @@ export function listenForStop(onSecond: (exitCode: number) => void = process.exi
 export function listenForInterruptions(): () => AbortSignal {
   let latest: AbortController | undefined
   const onSignal = (name: NodeJS.Signals) =>
-    latest!.signal.aborted ? process.exit(128 + constants.signals[name]) : latest!.abort()
+    latest!.signal.aborted
+      ? process.exit(128 + constants.signals[name])
+      : latest!.abort(new Interruption(name))
   return () => {
     if (latest === undefined) process.on('SIGTERM', onSignal).on('SIGINT', onSignal)
     latest = new AbortController()

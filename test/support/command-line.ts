@@ -26,6 +26,9 @@ export function runMyelin(args: readonly string[], cwd?: string, input = ''): Pr
   })
 }
 
+/** An answer for `runAtTerminal`, after which it does not press Enter. */
+export const CTRL_C = '\x03'
+
 /** Runs a `myelin` command at a terminal, and types the result of `answer` when it asks for confirmation. `output` has both streams. */
 export async function runAtTerminal(args: readonly string[], answer: () => string | Promise<string>) {
   const line = [process.execPath, shippedServer(), ...args].map(shellQuote).join(' ')
@@ -36,7 +39,9 @@ export async function runAtTerminal(args: readonly string[], answer: () => strin
   let output = ''
   for await (const chunk of child.stdout) {
     output += chunk
-    if (output.endsWith('to confirm: ')) child.stdin.write(`${await answer()}\n`)
+    if (!output.endsWith('to confirm: ')) continue
+    const text = await answer()
+    child.stdin.write(text === CTRL_C ? text : `${text}\n`)
   }
   return { exitCode: (await closed)[0] as number, output: output.replaceAll('\r', '') }
 }

@@ -13,7 +13,7 @@ import { openInput } from './input.js'
 import { preflight } from './preflight.js'
 import { schedulerStatus } from './schedules.js'
 import { ServerLog } from './server-log.js'
-import { describePlugins } from './target-context.js'
+import { checkContextName, describePlugins } from './target-context.js'
 
 /** What an import will do for one context. */
 export interface Plan {
@@ -60,8 +60,7 @@ export class Planner {
       throw new Error(`The source has the contexts ${names.join(', ')}. Choose some with -c, or add --all`)
     for (const name of names) {
       const context = args.nonEmpty('into', name)
-      if (!/^[a-zA-Z][\w-]*$/.test(context))
-        throw new Error(`"${context}" is not a valid name for a context that stores events`)
+      checkContextName(context)
       const source = await this.#openSource(name)
       const description = contexts.find(other => other.context === context)
       const target =

@@ -8,8 +8,9 @@ import { schedulerStatus } from '../schedules.js'
 import type { ServerLog } from '../server-log.js'
 import { DatabaseError } from './database.js'
 import { type EventRow, type RowFormat, toRow } from './event-row.js'
-import { Migration, type Transfer } from './migration.js'
+import { Migration } from './migration.js'
 import { divergedError, type Sides } from './sides.js'
+import type { Transfer } from './transfer.js'
 
 const LISTED_FIELDS_MAX = 20
 const UNIQUE_VIOLATION = '23505'
@@ -35,10 +36,13 @@ export function copyBack(args: ParsedArguments, command: CommandContext): Promis
     )
     if (head > shared || args.has('follow')) await transfer.check({ from: shared, to: head })
     if (args.has('dry-run'))
-      await migration.finishDryRun({ shared: () => transfer.shared(), catchUp: () => transfer.rehearse() })
+      await migration.finishDryRun(sides, {
+        shared: () => transfer.shared(),
+        catchUp: () => transfer.rehearse()
+      })
     else {
       await transfer.catchUp(false)
-      await migration.finish(transfer)
+      await migration.finish(sides, transfer)
     }
     return { context, events: transfer.shared() - shared }
   })
@@ -100,7 +104,7 @@ class WayBack implements Transfer {
   }
 
   async catchUp(isThorough: boolean): Promise<number> {
-    const { table, sorter, rows, rate, format, context } = this.sides
+    const { table, sorter, rate, context } = this.sides
     const range = { from: this.#shared, to: await this.checkTable(isThorough) }
     if (range.to === range.from) return 0
     await this.#prepare()
@@ -116,7 +120,6 @@ class WayBack implements Transfer {
       progress?.update(this.#shared - range.from, range.to - range.from)
       await rate.afterRows(events.length)
     }
-    await rows.verify(this.log, range, format, this.migration.progress(`Verifying ${context}`))
     return range.to - range.from
   }
 
@@ -151,10 +154,15 @@ class WayBack implements Transfer {
     this.#highestDrawn = await table.highestDrawn(this.sequences)
   }
 
-  /** Like `EventTable.append`. */
+  /** Like `EventTable.append`. A later run compares these rows only by identifier, so they are verified before they commit. */
   async #append(events: readonly LogEvent[], firstIndex: number): Promise<boolean> {
+    const { table, rows } = this.sides
     try {
-      return await this.sides.table.append(this.#toRows(events), firstIndex, this.sequences)
+      return await table.append(this.#toRows(events), {
+        firstIndex,
+        sequences: this.sequences,
+        verify: stored => rows.verifyWritten(events, stored, this.#checkWritable())
+      })
     } catch (error) {
       if (!(error instanceof DatabaseError && error.state === UNIQUE_VIOLATION)) throw error
       throw new Error(

@@ -3,9 +3,11 @@ import { counted, formatCount, formatSeconds } from '../../../../src/cli/progres
 import type { CommandContext } from '../connections.js'
 import { EventCopier } from '../event-copier.js'
 import { createContext, describePlugins } from '../target-context.js'
-import { Migration, type Transfer } from './migration.js'
+import { Migration } from './migration.js'
 import type { RowProblems } from './row-problems.js'
 import { divergedError, type Sides } from './sides.js'
+import { SwitchOver } from './switch-over.js'
+import type { Rehearsal, Transfer } from './transfer.js'
 
 /** A copy also stores the events and reads them back, which makes it this much slower than a dry run. */
 const COPY_TO_DRY_RUN_RATIO = 1.5
@@ -46,7 +48,7 @@ export function copyIn(args: ParsedArguments, command: CommandContext): Promise<
     if (log !== undefined && !isAhead)
       await rows.verify(log, { from: 0, to: shared }, format, migration.progress(`Verifying ${context}`))
     if (args.has('dry-run')) await rehearse(migration, sides, { shared, problems, orderingMs })
-    else await migration.finish(isAhead ? watch(sides) : await copy(migration, sides))
+    else await migration.finish(sides, isAhead ? watch(sides) : await copy(migration, sides))
     const nextToken = Math.max(head, sorter.order.length)
     return { contexts: [{ context, dcb: log?.isDcb === true, nextToken, newEvents: nextToken - head }] }
   })
@@ -91,7 +93,8 @@ function watch(sides: Sides): Transfer {
     async catchUp(isThorough) {
       if ((await findNewRows(sides, isThorough)) > 0) throw await divergedError(sides, shared)
       return 0
-    }
+    },
+    nextSteps: async () => 'The applications have already moved.'
   }
 }
 
@@ -105,9 +108,10 @@ async function findNewRows({ sorter, table }: Sides, isThorough: boolean): Promi
 /** Reads and converts every row that the copy would, and stores none. */
 async function rehearse(
   migration: Migration,
-  { rows, sorter, table }: Sides,
+  sides: Sides,
   { shared, problems, orderingMs }: { shared: number; problems: RowProblems; orderingMs: number }
 ): Promise<void> {
+  const { rows, sorter, table } = sides
   const range = { from: shared, to: sorter.order.length }
   const progress = migration.progress('Checking the rows', 'rows')
   const startedMs = performance.now()
@@ -130,12 +134,12 @@ async function rehearse(
     migration.say(
       `Warning: the largest event has ${megabytes(largestBytes)}. Raise axoniq.axonserver.max-message-size above that, and the applications' limit too.`
     )
-  const transfer: Transfer = {
+  const rehearsal: Rehearsal = {
     shared: () => sorter.order.length,
     catchUp: () => sorter.findNewRows({ isThorough: true, ignoresProblems: true }).then(() => 0)
   }
-  if (problems.count === 0) return migration.finishDryRun(transfer)
-  await migration.previewSwitchOver(transfer)
+  if (problems.count === 0) return migration.finishDryRun(sides, rehearsal)
+  await new SwitchOver(migration, sides, rehearsal).preview()
   throw new Error(`${await problems.describe(table)}\nNothing was written`)
 }
 

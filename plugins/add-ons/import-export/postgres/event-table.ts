@@ -20,6 +20,13 @@ export interface RowKey {
   readonly startsAtOne?: boolean
 }
 
+interface AppendOptions {
+  readonly firstIndex: number
+  readonly sequences: readonly string[]
+  /** Gets the rows as the table has stored them, and throws to prevent the commit. */
+  verify(stored: readonly EventRow[]): void
+}
+
 type RowValues = [
   index: number | null,
   eventId: string,
@@ -133,7 +140,8 @@ export class EventTable {
    */
   async rows(indexes: readonly number[], bytesMax: number): Promise<(EventRow | Error)[]> {
     try {
-      return await this.#readRows(indexes, bytesMax)
+      const rows = await this.database.read(this.#selectRows(), [arrayOf(indexes)], () => keepUpTo(bytesMax))
+      return this.#toEventRows(rows, indexes)
     } catch (error) {
       if (!(error instanceof DatabaseError)) throw error
       if (error.state === INSUFFICIENT_PRIVILEGE)
@@ -147,7 +155,8 @@ export class EventTable {
     }
   }
 
-  async #readRows(indexes: readonly number[], bytesMax: number): Promise<EventRow[]> {
+  /** Returns the statement that selects the `RowValues` of the indexes in `$1`. */
+  #selectRows(): string {
     const { table, traits } = this
     const text = (role: Role) => `e.${this.#sql[role]}::text`
     const bytes = (role: Role) => readBytes(table.columns[role], traits.throughCatalog)
@@ -162,23 +171,15 @@ export class EventTable {
       bytes('payload'),
       bytes('metadata')
     ]
-    const newKeep = () => {
-      let total = 0
-      return (row: RowValues) => {
-        const fits = total < bytesMax
-        total += (row[8]?.length ?? 0) + (row[9]?.length ?? 0)
-        return fits
-      }
-    }
     // The limit keeps the planner from joining the whole table, or sorting its content.
-    const rows = await this.database.read(
-      `SELECT ${columns.join(', ')}
-         FROM unnest($1::bigint[]) WITH ORDINALITY i (index, position)
-         LEFT JOIN LATERAL (SELECT * FROM ${table.sql} WHERE ${this.#sql['global-index']} = i.index LIMIT 1) e ON true
-         ORDER BY i.position`,
-      [arrayOf(indexes)],
-      newKeep
-    )
+    return `SELECT ${columns.join(', ')}
+            FROM unnest($1::bigint[]) WITH ORDINALITY i (index, position)
+            LEFT JOIN LATERAL (SELECT * FROM ${table.sql} WHERE ${this.#sql['global-index']} = i.index LIMIT 1) e ON true
+            ORDER BY i.position`
+  }
+
+  /** Throws if one of the rows is missing. */
+  #toEventRows(rows: readonly RowValues[], indexes: readonly number[]): EventRow[] {
     const gone = rows.findIndex(([index], i) => index !== indexes[i])
     if (gone >= 0)
       throw new Error(
@@ -269,7 +270,7 @@ export class EventTable {
    * Appends rows with the indexes from `firstIndex` on, and advances the sequences beyond them, in one transaction. Returns false, and
    * changes nothing, if the table has such an index or a higher one.
    */
-  append(rows: readonly EventRow[], firstIndex: number, sequences: readonly string[]): Promise<boolean> {
+  append(rows: readonly EventRow[], { firstIndex, sequences, verify }: AppendOptions): Promise<boolean> {
     const { table } = this
     const index = this.#sql['global-index']
     const fields: [Role, (row: EventRow, i: number) => unknown][] = [
@@ -314,34 +315,34 @@ export class EventTable {
           fields.map(([, read]) => rows.map(read))
         )
       )
+      const indexes = rows.map((_, i) => firstIndex + i)
+      verify(this.#toEventRows(await query<RowValues>(this.#selectRows(), [arrayOf(indexes)]), indexes))
       return true
     })
   }
 }
 
+/** Returns a filter that accepts rows until they have `bytesMax`. */
+function keepUpTo(bytesMax: number): (row: RowValues) => boolean {
+  let total = 0
+  return row => {
+    const fits = total < bytesMax
+    total += (row[8]?.length ?? 0) + (row[9]?.length ?? 0)
+    return fits
+  }
+}
+
 function toEventRow(values: RowValues): EventRow {
-  const [
-    ,
-    eventId,
-    aggregateType,
-    aggregateId,
-    payloadType,
-    revision,
-    timestamp,
-    sequenceNumber,
-    payload,
-    metadata
-  ] = values
   return {
-    eventId,
-    aggregateType,
-    aggregateId,
-    payloadType,
-    revision,
-    timestamp,
-    sequenceNumber,
-    payload,
-    metadata
+    eventId: values[1],
+    aggregateType: values[2],
+    aggregateId: values[3],
+    payloadType: values[4],
+    revision: values[5],
+    timestamp: values[6],
+    sequenceNumber: values[7],
+    payload: values[8],
+    metadata: values[9]
   }
 }
 

@@ -8,7 +8,7 @@ export const KEPT_TOKENS_TABLE = 'tokens_replaced_by_myelin'
 export type Destination = 'myelin' | 'postgres'
 
 /** Identifies the copy that tokens were converted for. Another copy of the same table may have another order. */
-export interface SwitchOver {
+export interface SwitchOverRecord {
   readonly destination: Destination
   readonly context: string
   /** The number of events that both sides shared, and `RowOrder.digest` for them. */
@@ -19,7 +19,7 @@ export interface SwitchOver {
 /** What earlier switch-overs tell about a table of tokens. */
 export interface History {
   /** The last switch-over of each processor with each context, the newest first. One table may serve several event stores. */
-  readonly switchOvers: readonly (SwitchOver & { readonly processor: string })[]
+  readonly switchOvers: readonly (SwitchOverRecord & { readonly processor: string })[]
   /** How the application wrote gaps. */
   readonly gapsForm: GapsForm
 }
@@ -63,7 +63,7 @@ export async function readHistory(query: Query, table: Named): Promise<History> 
 export async function keepTokens(
   query: Query,
   table: Named,
-  { destination, context, events, orderDigest }: SwitchOver,
+  { destination, context, events, orderDigest }: SwitchOverRecord,
   rows: { readonly sql: string; readonly values: readonly unknown[] }
 ): Promise<void> {
   // "IF NOT EXISTS" would need the privilege to create tables every time.

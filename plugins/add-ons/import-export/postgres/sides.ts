@@ -12,6 +12,7 @@ import type { Database } from './database.js'
 import type { RowFormat } from './event-row.js'
 import { EventTable } from './event-table.js'
 import { findTokenStores, type SearchedDatabase } from './find-token-stores.js'
+import type { Destination } from './kept-tokens.js'
 import { detectSerializer, SERIALIZERS, type Serializer } from './metadata.js'
 import { ReadRate } from './read-rate.js'
 import { RowSorter } from './row-sorter.js'
@@ -29,6 +30,7 @@ export interface Invocation {
   readonly command: CommandContext
   readonly connections: Connections
   readonly signal: AbortSignal
+  readonly destination: Destination
   say(...lines: readonly string[]): void
   progress(label: string): Progress | undefined
 }
@@ -36,6 +38,8 @@ export interface Invocation {
 /** A table and a context, and what connects them. */
 export interface Sides {
   readonly table: EventTable
+  /** `Database.identify` of the table's database, before any row was read. */
+  readonly identity: string
   /** The table's rows as events. */
   readonly rows: TableLog
   /** Undefined if the table has no rows that tell, and the user has not named a serializer. */
@@ -59,6 +63,7 @@ export async function openSides(
 ): Promise<Sides> {
   const { args, command, connections, signal } = migration
   const { named, skip, rowsPerSecond } = readOptions(args)
+  const identity = await databases[0]!.identify()
   const description = (await command.server.get<ContextJson[]>('/v1/public/context')).find(
     other => other.context === context
   )
@@ -90,10 +95,11 @@ export async function openSides(
       `--skip names the row ${copied}, which ${log!.name} already has. To make a new copy, choose a new context with -c`
     )
   // The way back reads only what it has written itself.
-  const expected = args.isGiven('to') ? serializer : named
+  const expected = migration.destination === 'postgres' ? serializer : named
   const format = serializer && { serializer, frameworkVersion: table.frameworkVersion }
   return {
     table,
+    identity,
     rows: new TableLog(table, sorter.order, rate, expected),
     format,
     stores,

@@ -61,12 +61,7 @@ export class TableLog implements EventLog {
       for (const [i, row] of rows.entries())
         try {
           if (row instanceof Error) throw row
-          events.push({
-            token: token + i,
-            api: 'aggregate',
-            bytes: toEvent(row, this.serializer),
-            tags: undefined
-          })
+          events.push(this.#toEvent(row, token + i))
         } catch (error) {
           problems.add(indexes[i]!, error as Error)
         }
@@ -105,9 +100,7 @@ export class TableLog implements EventLog {
     progress?: Progress
   ): Promise<void> {
     for await (const pairs of readPairs(this, context, range)) {
-      const different = pairs.find(
-        pair => !isSameEvent(pair) && !(format && this.#wasCopiedBack(pair, format))
-      )
+      const different = pairs.find(pair => !this.#agree(pair, format))
       if (different !== undefined) {
         const { token } = different.source
         throw new Error(
@@ -118,6 +111,17 @@ export class TableLog implements EventLog {
     }
   }
 
+  /** Throws unless each row has the content of the event that it was written for. */
+  verifyWritten(events: readonly LogEvent[], rows: readonly EventRow[], format: RowFormat): void {
+    const different = events.find(
+      (target, i) => !this.#agree({ source: this.#toEvent(rows[i]!, target.token), target }, format)
+    )
+    if (different !== undefined)
+      throw new Error(
+        `Verification failed: ${this.name} does not store event ${different.token} as it was written, perhaps because of a trigger. The events before ${events[0]!.token} are stored. Remove the cause, and run the command again`
+      )
+  }
+
   /** Throws unless the rows of these tokens still have the identifiers that the context has. */
   async checkUnchanged(context: EventLog, range: TokenRange): Promise<void> {
     for await (const pairs of readPairs(this, context, range))
@@ -125,6 +129,14 @@ export class TableLog implements EventLog {
         throw new Error(
           `Rows have been replaced in ${this.name}, perhaps by a failover. Run the command again, which compares both sides`
         )
+  }
+
+  #toEvent(row: EventRow, token: number): LogEvent {
+    return { token, api: 'aggregate', bytes: toEvent(row, this.serializer), tags: undefined }
+  }
+
+  #agree(pair: Pair, format: RowFormat | undefined): boolean {
+    return isSameEvent(pair) || (format !== undefined && this.#wasCopiedBack(pair, format))
   }
 
   /** A row can lack what its event had, such as the type of a UUID in the metadata of plain Jackson. */

@@ -1,7 +1,7 @@
 import { counted, formatCount } from '../../../../src/cli/progress.js'
 import { formatList } from '../../../../src/kernel/index.js'
 import { printable } from '../cut.js'
-import { type History, KEPT_TOKENS_TABLE, type SwitchOver } from './kept-tokens.js'
+import { type History, KEPT_TOKENS_TABLE, type SwitchOverRecord } from './kept-tokens.js'
 import { findLags, planTokens, type TokenOptions, type TokenPlan } from './token-plan.js'
 import { fingerprintOf, type TokenEntry, type TokenStore, type TokenTable } from './token-store.js'
 
@@ -92,7 +92,7 @@ export class TokenConversion {
   }
 
   /** Changes each database in a transaction of its own, and reports on each. */
-  async *apply(switchOver: SwitchOver): AsyncGenerator<{ count: number; line: string }> {
+  async *apply(switchOver: SwitchOverRecord): AsyncGenerator<{ count: number; line: string }> {
     for (const [store, { changes }] of this.#plans) {
       if (changes.length === 0) continue
       await store.apply(changes, switchOver)

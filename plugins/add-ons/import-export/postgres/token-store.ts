@@ -10,7 +10,7 @@ import {
   keepTokens,
   keptTable,
   readHistory,
-  type SwitchOver
+  type SwitchOverRecord
 } from './kept-tokens.js'
 import type { SerializedToken } from './serialized-token.js'
 
@@ -84,7 +84,7 @@ export class TokenStore {
   }
 
   /** Replaces tokens and keeps the old ones, in one transaction. Throws, and changes nothing, if one has changed since it was read. */
-  async apply(changes: readonly TokenChange[], switchOver: SwitchOver): Promise<void> {
+  async apply(changes: readonly TokenChange[], switchOver: SwitchOverRecord): Promise<void> {
     const throughCatalog = await canReadLargeObjectCatalog(this.database)
     await this.database.write(async query => {
       const tables = [...new Set(changes.map(({ entry }) => entry.table))]

@@ -19,12 +19,17 @@ export function requireConfirmable(args: ParsedArguments, warning = 'This cannot
     throw new UsageError(`${warning} Nothing was changed: add --yes, or confirm at a terminal`)
 }
 
-/** Shows the warning, and throws unless the user types `name` at a terminal. Does nothing with `--yes`. */
-export async function confirmName(args: ParsedArguments, name: string, warning: string): Promise<void> {
+/** Shows the warning, and throws unless the user types `name` at a terminal. Does nothing with `--yes`. `signal` ends the prompt. */
+export async function confirmName(
+  args: ParsedArguments,
+  name: string,
+  warning: string,
+  signal?: AbortSignal
+): Promise<void> {
   if (args.has('yes')) return
   requireConfirmable(args, warning)
   process.stderr.write(escapeControls(`${warning}\nType ${name} to confirm: `))
-  const lines = createInterface({ input: process.stdin })
+  const lines = createInterface({ input: process.stdin, signal })
   const { value = '' } = await lines[Symbol.asyncIterator]().next()
   lines.close()
   if (value.trim() !== name) throw new Error(`Nothing was changed, because the input did not match ${name}`)

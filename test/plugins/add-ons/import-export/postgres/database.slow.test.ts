@@ -68,10 +68,11 @@ t.test('the bounds and the guards of the statements', needsPostgres, async t => 
     metadata: null,
     timestamp: ''
   }
-  t.equal(await table.append([row, { ...row, eventId: 'f', aggregateId: 'f' }], 1, []), true)
-  t.equal(await table.append([row], 2, []), false, 'an append is conditional on the highest index')
+  const at = (firstIndex: number, ...sequences: string[]) => ({ firstIndex, sequences, verify() {} })
+  t.equal(await table.append([row, { ...row, eventId: 'f', aggregateId: 'f' }], at(1)), true)
+  t.equal(await table.append([row], at(2)), false, 'an append is conditional on the highest index')
   await pool.query('CREATE SEQUENCE shared; ALTER SEQUENCE shared RESTART WITH 1000')
-  await table.append([{ ...row, eventId: 'g', aggregateId: 'g' }], 9, ['shared'])
+  await table.append([{ ...row, eventId: 'g', aggregateId: 'g' }], at(9, 'shared'))
   t.equal(
     (await pool.query(`SELECT nextval('shared')::int`)).rows[0].nextval,
     1000,

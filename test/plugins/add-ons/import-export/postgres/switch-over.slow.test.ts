@@ -1,6 +1,6 @@
 import t from 'tap'
 import { needsPostgres } from '../../../../client/projections/postgres-server.js'
-import { runAtTerminal, runMyelin } from '../../../../support/command-line.js'
+import { CTRL_C, runAtTerminal, runMyelin } from '../../../../support/command-line.js'
 import { classicEvent } from '../fixture.js'
 import { EVENT_TABLE, GAP_AWARE, GLOBAL, Servers, type Shop, TOKEN_TABLES } from './fixture.js'
 
@@ -149,6 +149,7 @@ t.test('the switch-over from PostgreSQL', needsPostgres, async t => {
       exitCode: 1,
       output: /becomes token 1.*Nothing was changed/s
     })
+    t.match(await runAtTerminal(args, () => CTRL_C), { output: /Interrupted/ })
     const meanwhile = (change: () => Promise<void>) =>
       runAtTerminal(args, () => change().then(() => shop.name))
     t.match(await meanwhile(() => shop.setToken('orders', CAUGHT_UP)), {

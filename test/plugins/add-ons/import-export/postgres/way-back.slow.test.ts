@@ -144,6 +144,24 @@ t.test('the way back to PostgreSQL', needsPostgres, async t => {
     t.equal((await rowsFrom(shop, 3)).length, 1)
   })
 
+  t.test('keeps no row that differs from its event, so that a second run cannot accept it', async t => {
+    const shop = await servers.create(t)
+    await shop.insert([1, 'a', 0])
+    t.has(await shop.import(), { exitCode: 0 })
+    await (await shop.context()).append(classicEvent('a', 1))
+    await shop.pool.query(
+      `CREATE FUNCTION rename() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN NEW.payload_type = 'Other'; RETURN NEW; END $$;
+       CREATE TRIGGER rename BEFORE INSERT ON domain_event_entry FOR EACH ROW EXECUTE FUNCTION rename()`
+    )
+    for (const run of ['first', 'second'])
+      t.match(await shop.export(...SWITCH_OVER), { exitCode: 1, errors: /Verification failed.*event 1/ }, run)
+    t.strictSame(await rowsFrom(shop, 2), [])
+
+    await shop.query('DROP TRIGGER rename ON domain_event_entry')
+    t.has(await shop.export(...SWITCH_OVER), { exitCode: 0 })
+    t.equal((await rowsFrom(shop, 2)).length, 1)
+  })
+
   t.test('names the events that would collide with rows', async t => {
     const shop = await servers.create(t)
     await shop.insert([1, 'a', 0], [2, 'a', 2])
