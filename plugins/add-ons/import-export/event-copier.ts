@@ -147,7 +147,8 @@ export class EventCopier {
     // Smaller transactions either fit the target's limits, or isolate the event that it refuses.
     if (messages.length > 1) this.#eventsMax = Math.ceil(messages.length / 2)
     else {
-      const advice = this.source.adviseOnRefusal?.(firstToken)
+      const isDenied = /^AXONIQ-100[01]$/.test(error.cause.code)
+      const advice = isDenied ? undefined : this.source.adviseOnRefusal?.(firstToken)
       throw new Error(
         `Cannot store event ${firstToken} in ${error.message}. The events before it are stored. Remove the cause, and run the command again to resume${advice ? `. ${advice}` : ''}`
       )

@@ -10,6 +10,7 @@ import { DatabaseError } from './database.js'
 import { type EventRow, type RowFormat, toRow } from './event-row.js'
 import { Migration } from './migration.js'
 import { divergedError, type Sides } from './sides.js'
+import { SwitchOver } from './switch-over.js'
 import type { Transfer } from './transfer.js'
 
 const LISTED_FIELDS_MAX = 20
@@ -31,6 +32,7 @@ export function copyBack(args: ParsedArguments, command: CommandContext): Promis
       throw new Error(
         `Context ${context} has none of the table's events. Name the one that was imported with -c`
       )
+    await new SwitchOver(migration, sides, transfer).checkContext()
     migration.say(
       `${context}: ${counted(head - shared, 'event')} that the table lacks, after ${counted(shared, 'event')} that it has.`
     )
@@ -104,12 +106,14 @@ class WayBack implements Transfer {
   }
 
   async catchUp(isThorough: boolean): Promise<number> {
-    const { table, sorter, rate, context } = this.sides
+    const { table, sorter, rows, rate, context } = this.sides
     const range = { from: this.#shared, to: await this.checkTable(isThorough) }
     if (range.to === range.from) return 0
     await this.#prepare()
     const progress = this.migration.progress(`Copying ${context}`)
     for await (const events of this.log.read(range)) {
+      // A read resumes by token, even if the context has been restored meanwhile.
+      await rows.checkUnchanged(this.log, { from: Math.max(0, this.#shared - 1), to: this.#shared })
       const firstIndex = this.#nextIndex()
       if (!(await this.#append(events, firstIndex)))
         throw new Error(
@@ -164,7 +168,9 @@ class WayBack implements Transfer {
         verify: stored => rows.verifyWritten(events, stored, this.#checkWritable())
       })
     } catch (error) {
-      if (!(error instanceof DatabaseError && error.state === UNIQUE_VIOLATION)) throw error
+      if (!(error instanceof DatabaseError)) throw error
+      if (error.state !== UNIQUE_VIOLATION)
+        throw new Error(`${error.message}. Run the command again to resume`)
       throw new Error(
         `${error.message}. One of the events ${events[0]!.token} to ${events.at(-1)!.token} has the identifier or the sequence number of another. "myelin export --since ${events[0]!.token}" shows them. The events before them are stored`
       )

@@ -127,6 +127,17 @@ export class EventTable {
     )
   }
 
+  /** Returns the event identifiers of the rows with these indexes, and null for each that is gone. */
+  async idsOf(indexes: readonly number[]): Promise<(string | null)[]> {
+    const { 'global-index': index, 'event-id': id } = this.#sql
+    const rows = await this.database.read<[string | null]>(
+      `SELECT (SELECT ${id}::text FROM ${this.table.sql} WHERE ${index} = i.index LIMIT 1)
+       FROM unnest($1::bigint[]) WITH ORDINALITY i (index, position) ORDER BY i.position`,
+      [arrayOf(indexes)]
+    )
+    return rows.flat()
+  }
+
   /** Returns the highest `limit` indexes, in descending order. */
   async lastIndexes(limit: number): Promise<number[]> {
     const index = this.#sql['global-index']
@@ -248,7 +259,8 @@ export class EventTable {
     let highest = 0
     for (const sequence of sequences) {
       const [row] = await this.database.read<[number]>(
-        `SELECT last_value + seqincrement - 1 FROM ${sequence}, pg_sequence WHERE seqrelid = $1::regclass AND is_called`,
+        `SELECT last_value + CASE WHEN is_called THEN seqincrement ELSE 0 END - 1
+         FROM ${sequence}, pg_sequence WHERE seqrelid = $1::regclass`,
         [sequence]
       )
       highest = Math.max(highest, row?.[0] ?? 0)

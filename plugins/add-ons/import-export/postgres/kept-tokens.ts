@@ -18,7 +18,7 @@ export interface SwitchOverRecord {
 
 /** What earlier switch-overs tell about a table of tokens. */
 export interface History {
-  /** The last switch-over of each processor with each context, the newest first. One table may serve several event stores. */
+  /** The last switch-over of each processor, the newest first. One table may serve several event stores. */
   readonly switchOvers: readonly (SwitchOverRecord & { readonly processor: string })[]
   /** How the application wrote gaps. */
   readonly gapsForm: GapsForm
@@ -41,7 +41,7 @@ export async function readHistory(query: Query, table: Named): Promise<History> 
   if (!(await hasKeptTable(query, table))) return { switchOvers: [], gapsForm: undefined }
   const rows = await query<[string, Destination, string, number, string]>(
     `SELECT processor, destination, context, events, order_digest FROM ${keptTable(table)}
-     WHERE id IN (SELECT max(id) FROM ${keptTable(table)} WHERE table_name = $1 GROUP BY processor, context) ORDER BY id DESC`,
+     WHERE id IN (SELECT max(id) FROM ${keptTable(table)} WHERE table_name = $1 GROUP BY processor) ORDER BY id DESC`,
     [table.name]
   )
   const [withGaps] = await query<[Buffer]>(

@@ -8,7 +8,7 @@ import { Database } from './database.js'
 import type { Destination } from './kept-tokens.js'
 import { type Invocation, openSides, type Sides } from './sides.js'
 import { describeRefusal, SwitchOver } from './switch-over.js'
-import { guardAgainstFailover, type Rehearsal, type Transfer } from './transfer.js'
+import { guardAgainstReplacement, type Rehearsal, type Transfer } from './transfer.js'
 
 const FOLLOW_INTERVAL_MS = 200
 /** Searches of all holes take at most a twentieth of the time, however many there are. */
@@ -91,7 +91,7 @@ export class Migration implements Invocation {
   /** Follows the source if asked to, and then checks that the copy is complete, or switches over. */
   async finish(sides: Sides, unguarded: Transfer): Promise<void> {
     const [follows, isSwitchOver] = [this.args.has('follow'), this.args.has('switch-over')]
-    const transfer = guardAgainstFailover(unguarded, sides)
+    const transfer = guardAgainstReplacement(unguarded, sides)
     const switchOver = new SwitchOver(this, sides, transfer)
     // What is in the way should be known before the applications stop.
     if (follows && isSwitchOver) await switchOver.preview()

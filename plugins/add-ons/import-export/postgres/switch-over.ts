@@ -40,6 +40,12 @@ export class SwitchOver {
     return obstacles.length > 0
   }
 
+  /** Throws if the tokens were converted for another context, whose events are then the ones that belong in the table. */
+  async checkContext(): Promise<void> {
+    const { mismatches } = (await this.#plan(async () => {})).conversion
+    if (mismatches.length > 0) throw new Error([...mismatches, 'Nothing was written'].join('\n'))
+  }
+
   /** Returns a few words on whether the processors have caught up. */
   describeLags(): Promise<string> {
     return describeLags(this.sides.stores, this.#tokenOptions())

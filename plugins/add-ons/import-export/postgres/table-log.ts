@@ -124,11 +124,15 @@ export class TableLog implements EventLog {
 
   /** Throws unless the rows of these tokens still have the identifiers that the context has. */
   async checkUnchanged(context: EventLog, range: TokenRange): Promise<void> {
-    for await (const pairs of readPairs(this, context, range))
-      if (pairs.some(({ source, target }) => idOf(source) !== idOf(target)))
+    for await (const events of context.skim(range)) {
+      const from = events[0]!.token
+      const ids = await this.table.idsOf(this.order.indexesOf({ from, to: from + events.length }))
+      const different = events.find((event, i) => idOf(event) !== ids[i])
+      if (different !== undefined)
         throw new Error(
-          `Rows have been replaced in ${this.name}, perhaps by a failover. Run the command again, which compares both sides`
+          `The ${this.name} and ${context.name} no longer have the same event ${different.token}, perhaps because of a failover or a restore. Run the command again, which compares both sides`
         )
+    }
   }
 
   #toEvent(row: EventRow, token: number): LogEvent {

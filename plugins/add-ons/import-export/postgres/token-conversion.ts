@@ -31,6 +31,8 @@ export class TokenConversion {
   readonly claims: string[] = []
   /** Everything else that prevents the conversion. */
   readonly obstacles: string[] = []
+  /** The obstacles which say that a token belongs to another context, or to another copy of this one. */
+  readonly mismatches: string[] = []
 
   private constructor(private readonly entries: Map<TokenStore, readonly TokenEntry[]>) {}
 
@@ -59,6 +61,7 @@ export class TokenConversion {
       this.#plans.set(store, plan)
       this.claims.push(...plan.claims.map(inStore))
       this.obstacles.push(...plan.obstacles.map(inStore))
+      this.mismatches.push(...plan.mismatches.map(inStore))
       if (plan.changes.length > 0 && (await store.database.isStandby()))
         this.obstacles.push(
           `The ${store.database.name} is a standby. Its tokens can be changed only on the primary.`

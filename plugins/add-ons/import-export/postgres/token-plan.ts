@@ -20,7 +20,8 @@ const GAPS_MAX = 1000
 const NEUTRAL_CLASS = /\.(ConfigToken|FirstTrackingToken|LatestTrackingToken)$/
 const VERSION_5_CLASS = /^org\.axonframework\.messaging\./
 const MUST_CATCH_UP = 'has to catch up: start it without traffic, wait, and stop it again'
-const IF_LOST = 'If that copy is lost, see "The way back" in docs/how-to/migrate-from-postgresql.md'
+const IF_LOST =
+  'If that copy is lost or has another name now, see "The way back" in docs/how-to/migrate-from-postgresql.md'
 
 export interface TokenOptions {
   readonly destination: Destination
@@ -45,6 +46,8 @@ export interface TokenPlan {
   readonly claims: readonly string[]
   /** Everything else that prevents the changes. */
   readonly obstacles: readonly string[]
+  /** The obstacles that are a `Mismatch`. */
+  readonly mismatches: readonly string[]
 }
 
 /** Says why a token cannot be converted, in a sentence whose subject is its processor. */
@@ -52,6 +55,9 @@ class Obstacle extends Error {}
 
 /** An obstacle that says nothing while the processor runs, because it will stop elsewhere. */
 class PositionObstacle extends Obstacle {}
+
+/** The token belongs to another context, or to another copy of this one. */
+class Mismatch extends Obstacle {}
 
 export function planTokens(
   entries: readonly TokenEntry[],
@@ -62,6 +68,7 @@ export function planTokens(
   const outcomes: { entry: TokenEntry; text: string }[] = []
   const claims = new Set<string>()
   const obstacles = new Set<string>()
+  const mismatches = new Set<string>()
   for (const entry of entries) {
     const { processor, token, claim, table } = entry
     const subject = table.claim ? `Processor ${processor}` : `A dead letter of ${processor}`
@@ -82,8 +89,9 @@ export function planTokens(
         text = change?.description ?? text
       } catch (error) {
         if (!(error instanceof Obstacle)) throw error
-        if (!(isClaimed(entry) && error instanceof PositionObstacle))
-          obstacles.add(`${subject} ${error.message}.`)
+        const sentence = `${subject} ${error.message}.`
+        if (!(isClaimed(entry) && error instanceof PositionObstacle)) obstacles.add(sentence)
+        if (error instanceof Mismatch) mismatches.add(sentence)
         text = 'cannot be converted yet'
       }
       if (isClaimed(entry)) claims.add(`${subject} is claimed by ${claim!.owner}.`)
@@ -92,7 +100,13 @@ export function planTokens(
   }
   for (const processor of findUnevenProcessors(entries, changes))
     obstacles.add(`Processor ${processor} has segments at different positions, and ${MUST_CATCH_UP}.`)
-  return { changes, lines: describe(outcomes), claims: [...claims], obstacles: [...obstacles] }
+  return {
+    changes,
+    lines: describe(outcomes),
+    claims: [...claims],
+    obstacles: [...obstacles],
+    mismatches: [...mismatches]
+  }
 }
 
 /** Returns by how many events the slowest segment of each processor is behind, unless that has caught up. */
@@ -207,11 +221,11 @@ function checkOrigin(
     if (isUnused)
       throw new Obstacle('already has the token of an event server, which no switch-over has given it')
   } else if (last.context !== context)
-    throw new Obstacle(
-      `was switched over to context ${last.context}, not to ${context}. Choose that one with -c. ${IF_LOST}`
+    throw new Mismatch(
+      `was switched over to context ${last.context}, not to ${context}. Choose that one with -c, or leave the processor alone with --except. ${IF_LOST}`
     )
   else if (last.events > shared || order.digest(last.events) !== last.orderDigest)
-    throw new Obstacle(
+    throw new Mismatch(
       `was switched over to another copy of context ${context}, whose events or order differ. ${IF_LOST}`
     )
   else if (isUnused && globalIndex >= last.events)
@@ -234,7 +248,10 @@ function translate(
     return { position: { globalIndex: count - 1 }, passed: count }
   }
   const passed = Math.max(0, from.globalIndex + 1)
-  if (passed > shared) throw new PositionObstacle(`is at token ${from.globalIndex}, beyond the last event`)
+  if (passed > shared)
+    throw new PositionObstacle(
+      `is at token ${from.globalIndex}, beyond the last event. If the context was restored, reset the processor before anything appends to it`
+    )
   const position =
     isDeadLetter && passed > 0
       ? { index: order.indexesOf({ from: passed - 1, to: passed })[0]!, gaps: [] }

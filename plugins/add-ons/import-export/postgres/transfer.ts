@@ -22,18 +22,21 @@ export interface Transfer {
 /** The part of a transfer that a dry run needs. */
 export type Rehearsal = Pick<Transfer, 'shared' | 'catchUp'>
 
-/** Returns a transfer whose `catchUp` also throws if another server has taken over the database, and lacks rows that have been copied. */
-export function guardAgainstFailover(transfer: Transfer, { table, rows, identity }: Sides): Transfer {
+/**
+ * Returns a transfer whose `catchUp` also throws if a side has lost events that were copied: the context through a restore, or the table
+ * through a failover.
+ */
+export function guardAgainstReplacement(transfer: Transfer, { table, rows, identity }: Sides): Transfer {
   let previous = identity
   return {
     shared: () => transfer.shared(),
     nextSteps: () => transfer.nextSteps(),
     async catchUp(isThorough) {
-      const from = Math.max(0, transfer.shared() - RECHECKED_ROWS)
+      const before = transfer.shared()
       const count = await transfer.catchUp(isThorough)
       const current = await table.database.identify()
-      if (current !== previous && transfer.log !== undefined)
-        await rows.checkUnchanged(transfer.log, { from, to: transfer.shared() })
+      const from = Math.max(0, before - (current === previous ? 1 : RECHECKED_ROWS))
+      if (transfer.log !== undefined) await rows.checkUnchanged(transfer.log, { from, to: transfer.shared() })
       previous = current
       return count
     }

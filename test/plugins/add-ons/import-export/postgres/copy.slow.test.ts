@@ -107,7 +107,7 @@ t.test('the copy from PostgreSQL', needsPostgres, async t => {
     await shop.query(`UPDATE domain_event_entry SET event_identifier = 'other' WHERE global_index = 2`)
     await servers.postgres.server.kill()
     await servers.postgres.restart()
-    t.match(await command.finished, { exitCode: 1, errors: /Rows have been replaced/ })
+    t.match(await command.finished, { exitCode: 1, errors: /no longer have the same event/ })
   })
 
   t.test('stops at rows that cannot be imported, and leaves them out only when told to', async t => {

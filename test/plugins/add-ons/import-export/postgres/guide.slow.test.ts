@@ -22,8 +22,18 @@ t.test('the guide works as shown', needsPostgres, async t => {
   })
   await guide.finish()
   t.strictSame(await shop.tokens(), { orders: { globalIndex: 2 } })
+  await shop.setToken('other', { globalIndex: 9 })
+  await shop.query(
+    `INSERT INTO tokens_replaced_by_myelin (table_name, processor, row_key, token_type, token, destination, context, events, order_digest)
+     SELECT table_name, 'other', row_key, token_type, token, destination, 'other', events, order_digest FROM tokens_replaced_by_myelin`
+  )
   await shop.query(/```sql\n(.*?)```/s.exec(markdown)![1]!)
-  t.strictSame(await shop.tokens(), { orders: { index: 52, gaps: [] } })
+  t.strictSame(
+    await shop.tokens(),
+    { orders: { index: 52, gaps: [] }, other: { globalIndex: 9 } },
+    'the old tokens are put back, except those of another context'
+  )
+  await shop.query(`DELETE FROM token_entry WHERE processor_name = 'other'`)
 
   /** Runs one of the page's commands that follow until Ctrl-C. There is no terminal at which to confirm. */
   const follow = async (verb: string) => {

@@ -116,6 +116,41 @@ t.test('the way back to PostgreSQL', needsPostgres, async t => {
     t.strictSame(await shop.tokens(), { orders: { globalIndex: 1 }, foreign: { globalIndex: 0 } })
   })
 
+  t.test('writes nothing of a context whose switch-over was abandoned for another', async t => {
+    const shop = await servers.create(t)
+    await shop.insert([1, 'a', 0])
+    for (const context of [shop.name, `${shop.name}-real`]) {
+      await shop.setToken('orders', { index: 1, gaps: [] })
+      t.has(await shop.import(...SWITCH_OVER, '--into', context), { exitCode: 0 })
+    }
+    const refused = { exitCode: 1, errors: `switched over to context ${shop.name}-real, not` }
+    t.match(await shop.import(...SWITCH_OVER), refused)
+    await (await shop.context()).append(classicEvent('rehearsal', 0))
+    for (const options of [[], ['--dry-run'], SWITCH_OVER]) t.match(await shop.export(...options), refused)
+    t.strictSame(await rowsFrom(shop, 2), [])
+    t.strictSame(await shop.tokens(), { orders: { globalIndex: 0 } })
+  })
+
+  for (const [length, count] of Object.entries({ 'as many': 1, more: 2 }))
+    t.test(`notices a context that is replaced by one with ${length} events while it follows`, async t => {
+      const shop = await servers.create(t)
+      await shop.insert([1, 'a', 0])
+      t.has(await shop.import(), { exitCode: 0 })
+      await (await shop.context()).append(classicEvent('old', 0))
+      const command = new RunningCommand(directory, 'export', '--to', shop.url, '-c', shop.name, '--follow')
+      t.teardown(() => command.signal('SIGKILL'))
+      await command.following()
+
+      // A node that is being restored does not answer either.
+      void command.signal('SIGSTOP')
+      await myelin(`delete-context -c ${shop.name} --yes`)
+      const events = Array.from({ length: count }, (_, sequence) => classicEvent('new', sequence))
+      await (await Context.create(t, servers.node, shop.name)).append(classicEvent('a', 0), ...events)
+      void command.signal('SIGCONT')
+      t.match(await command.signal('SIGINT'), { exitCode: 1, errors: /no longer have the same event 1/ })
+      t.equal((await rowsFrom(shop, 0)).length, 2)
+    })
+
   t.test('tells apart two event stores whose processors share a table of tokens', async t => {
     const [shop, second] = [await servers.create(t), await servers.create(t, EVENT_TABLE)]
     for (const store of [shop, second]) await store.insert([1, 'a', 0])
@@ -142,6 +177,11 @@ t.test('the way back to PostgreSQL', needsPostgres, async t => {
     await shop.query('DELETE FROM domain_event_entry WHERE global_index = 2')
     t.has(await shop.export(), { exitCode: 0 })
     t.equal((await rowsFrom(shop, 3)).length, 1)
+
+    await shop.query('ALTER SEQUENCE domain_event_entry_seq RESTART WITH 500')
+    await (await shop.context()).append(classicEvent('a', 2))
+    t.has(await shop.export('--sequence', 'domain_event_entry_seq'), { exitCode: 0 })
+    t.equal((await rowsFrom(shop, 500)).length, 1, 'a restarted sequence may have handed out all lower ones')
   })
 
   t.test('keeps no row that differs from its event, so that a second run cannot accept it', async t => {
