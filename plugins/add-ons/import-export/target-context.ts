@@ -1,16 +1,15 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { ContextJson, CreateContextBody, PluginJson } from '../../../src/api/index.js'
 import type { AdminClient } from '../../../src/cli/commands/admin/admin-client.js'
-import { UsageError } from '../../../src/cli/options.js'
 import type { Connections } from './connections.js'
 import { ServerLog } from './server-log.js'
 
 const CREATION_MS_MAX = 60_000
 
-/** Throws a `UsageError` for a name that the server would refuse, so that a dry run does too. */
+/** Throws for a name that the server would refuse, so that a dry run does too. */
 export function checkContextName(context: string): void {
   if (!/^[a-zA-Z][\w-]*$/.test(context))
-    throw new UsageError(`"${context}" is not a valid name for a context that stores events`)
+    throw new Error(`"${context}" is not a valid name for a context that stores events`)
 }
 
 /** Creates the context that an import writes to, and waits until it has a leader. */
