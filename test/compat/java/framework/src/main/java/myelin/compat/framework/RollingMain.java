@@ -7,6 +7,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.UUID;
+import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.LockSupport;
@@ -52,7 +53,7 @@ public final class RollingMain {
     }
 
     private void start() {
-        client("aggregates", "handlers").configureAggregate(Ledger.class).start();
+        keepReconnecting(client("aggregates", "handlers").configureAggregate(Ledger.class).start());
         Configurer views = client("views", "handlers").registerEventHandler(c -> new LedgerView(c.queryUpdateEmitter()))
                 .registerQueryHandler(c -> new LedgerView(c.queryUpdateEmitter()));
         views.eventProcessing().usingPooledStreamingEventProcessors();
@@ -91,6 +92,17 @@ public final class RollingMain {
                 .registerComponent(AxonServerConfiguration.class, c -> axonServer)
                 .registerComponent(TagsConfiguration.class, c -> new TagsConfiguration(Map.of("side", side)))
                 .configureSerializer(c -> serializer);
+    }
+
+    /** A client that makes no calls of its own may stay disconnected. See "A frozen node" in docs/concepts/network-partitions.md. */
+    private static void keepReconnecting(Configuration client) {
+        Executors.newSingleThreadScheduledExecutor().scheduleWithFixedDelay(() -> {
+            try {
+                client.eventStore().createHeadToken();
+            } catch (RuntimeException disconnected) {
+                // The call has started another attempt to connect.
+            }
+        }, 5, 5, TimeUnit.SECONDS);
     }
 
     private AtomicInteger track() {
