@@ -161,6 +161,11 @@ export function isRefusal(error: unknown): error is CallError {
   return error instanceof CallError && !isTransient(error.cause)
 }
 
+/** Returns whether a call has failed for lack of a token or of a permission. */
+export function isDenial({ cause }: CallError): boolean {
+  return cause.code === 'AXONIQ-1000' || cause.code === 'AXONIQ-1001'
+}
+
 /** Calls `action` for each item, with at most `concurrency` calls in progress. Starts no more once one has failed. */
 export async function forEachConcurrently<T>(
   items: readonly T[],

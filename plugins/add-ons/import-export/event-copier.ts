@@ -3,7 +3,7 @@ import type { Progress } from '../../../src/cli/progress.js'
 import { rpcs } from '../../../src/client/index.js'
 import { Appender, shrunkError, type Transaction, takeTransaction } from './append.js'
 import { describeDivergence, findForeignEvent, isSameEvent, type Pair, readPairs } from './compare.js'
-import { type CallError, isRefusal } from './connection.js'
+import { type CallError, isDenial, isRefusal } from './connection.js'
 import {
   BATCH_EVENTS_MAX,
   type EventLog,
@@ -147,8 +147,7 @@ export class EventCopier {
     // Smaller transactions either fit the target's limits, or isolate the event that it refuses.
     if (messages.length > 1) this.#eventsMax = Math.ceil(messages.length / 2)
     else {
-      const isDenied = /^AXONIQ-100[01]$/.test(error.cause.code)
-      const advice = isDenied ? undefined : this.source.adviseOnRefusal?.(firstToken)
+      const advice = isDenial(error) ? undefined : this.source.adviseOnRefusal?.(firstToken)
       throw new Error(
         `Cannot store event ${firstToken} in ${error.message}. The events before it are stored. Remove the cause, and run the command again to resume${advice ? `. ${advice}` : ''}`
       )

@@ -6,7 +6,7 @@ import { SourceEventsRequest } from '../../../src/wire/generated/dcb.js'
 import { GetEventsRequest, type Transformation } from '../../../src/wire/generated/event.js'
 import { ExportedEvent, ExportRequest } from '../../../src/wire/generated/event-export.js'
 import { encodeMessage, FieldReader, readEmbeddedMessage } from '../../../src/wire/index.js'
-import { CallError, type Connection, forEachConcurrently, isRefusal } from './connection.js'
+import { CallError, type Connection, forEachConcurrently, isDenial, isRefusal } from './connection.js'
 import {
   BATCH_BYTES_MAX,
   BATCH_EVENTS_MAX,
@@ -57,7 +57,7 @@ export class ServerLog implements EventLog {
     const head = await connection.probe(() => connection.get(rpcs.DcbEventStore.GetHead, {}))
     if (!(head instanceof CallError)) return new ServerLog(connection, true)
     // A lack of rights says nothing about the kind, and mistaking a DCB context for a classic one would drop its tags.
-    if (/^AXONIQ-100[01]$/.test(head.cause.code)) throw head
+    if (isDenial(head)) throw head
     const log = new ServerLog(connection, false)
     log.isKindAssumed = !/^AXONIQ-(1002|2311)$/.test(head.cause.code)
     if (log.isKindAssumed)

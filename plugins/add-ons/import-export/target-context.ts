@@ -1,6 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { ContextJson, CreateContextBody, PluginJson } from '../../../src/api/index.js'
 import type { AdminClient } from '../../../src/cli/commands/admin/admin-client.js'
+import { isValidName } from '../../../src/cluster/index.js'
 import type { Connections } from './connections.js'
 import { ServerLog } from './server-log.js'
 
@@ -8,7 +9,7 @@ const CREATION_MS_MAX = 60_000
 
 /** Throws for a name that the server would refuse, so that a dry run does too. */
 export function checkContextName(context: string): void {
-  if (!/^[a-zA-Z][\w-]*$/.test(context))
+  if (!isValidName(context))
     throw new Error(`"${context}" is not a valid name for a context that stores events`)
 }
 

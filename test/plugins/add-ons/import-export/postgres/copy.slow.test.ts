@@ -253,6 +253,10 @@ t.test('the copy from PostgreSQL', needsPostgres, async t => {
       exitCode: 64,
       errors: /--skip needs --from postgres/
     })
+    t.match(await shop.import('--dry-run', '--into', 'x'.repeat(129)), {
+      exitCode: 1,
+      errors: /is not a valid name/
+    })
     await Context.create(t, servers.node, 'tagged', true)
     t.match(await shop.import('--into', 'tagged'), { exitCode: 1, errors: /is a DCB context/ })
 
@@ -268,4 +272,22 @@ t.test('the copy from PostgreSQL', needsPostgres, async t => {
           /diverged after 1 event.*Only in table.* {2}2 {2}.*Order a #1.*global_index IN \(2\).*Only in context.*Order foreign #0/s
       })
   })
+})
+
+t.test('a lack of rights is not blamed on a row', needsPostgres, async t => {
+  const [admin, reader] = ['the-token-of-the-administrator', 'the-token-of-a-mere-reader']
+  const servers = await Servers.start(t, {
+    properties: {
+      'axoniq.axonserver.accesscontrol.enabled': 'true',
+      'axoniq.axonserver.accesscontrol.internal-token': 'the-token-of-the-nodes',
+      'axoniq.axonserver.accesscontrol.admin-token': admin
+    }
+  })
+  const register = `register-application -a reader -r READ@default,VIEW_CONFIGURATION@_admin -T ${reader} -t ${admin}`
+  t.has(await runMyelin(register.split(' '), servers.node.directory), { exitCode: 0 })
+  const shop = await servers.create(t)
+  await shop.insert([1, 'a', 0])
+  const outcome = await shop.import('--into', 'default', '-t', reader)
+  t.match(outcome, { exitCode: 1, errors: /Cannot store event 0 .*AXONIQ-1001/ })
+  t.notMatch(outcome.errors, /--skip/)
 })
