@@ -14,7 +14,7 @@ export interface Terminal {
   interruption(): AbortSignal
 }
 
-/** Says which signal has interrupted a command. */
+/** The abort reason of `Terminal.interruption`. It lets a command tell SIGINT from SIGTERM. */
 export class Interruption extends Error {
   override readonly name = 'AbortError'
 

@@ -189,7 +189,7 @@ export class EventTable {
             ORDER BY i.position`
   }
 
-  /** Throws if one of the rows is missing. */
+  /** Converts the result of `#selectRows`. Throws if one of the indexes has no row. */
   #toEventRows(rows: readonly RowValues[], indexes: readonly number[]): EventRow[] {
     const gone = rows.findIndex(([index], i) => index !== indexes[i])
     if (gone >= 0)

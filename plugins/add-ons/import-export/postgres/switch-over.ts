@@ -6,7 +6,7 @@ import { describeLags, TokenConversion } from './token-conversion.js'
 import type { TokenOptions } from './token-plan.js'
 import type { Rehearsal } from './transfer.js'
 
-/** A side counts as idle if it stores no event for this long. */
+/** The source counts as idle if it stores no event for this long. */
 const IDLE_MS = 1000
 
 interface Review {
@@ -46,12 +46,12 @@ export class SwitchOver {
     if (mismatches.length > 0) throw new Error([...mismatches, 'Nothing was written'].join('\n'))
   }
 
-  /** Returns a few words on whether the processors have caught up. */
+  /** Describes the processors' lag for the status line. */
   describeLags(): Promise<string> {
     return describeLags(this.sides.stores, this.#tokenOptions())
   }
 
-  /** Copies the rest, and leaves the tokens alone. Returns the obstacles, of which there are none if the copy is complete. */
+  /** Copies the remaining events without converting tokens. Returns why the copy is incomplete, or an empty list. */
   async completeCopy(): Promise<string[]> {
     await this.transfer.catchUp(false)
     const growth = await this.#findGrowth(true)
@@ -59,7 +59,7 @@ export class SwitchOver {
     return growth
   }
 
-  /** Copies the rest, and converts the tokens once the user has agreed. Returns the obstacles, of which there are none if it has. */
+  /** Copies the remaining events, and converts the tokens if the user confirms. Returns the obstacles, or an empty list on success. */
   async attempt(): Promise<string[]> {
     await this.transfer.catchUp(false)
     // The user may take minutes to confirm, so all holes are searched only after the prompt.
@@ -100,7 +100,7 @@ export class SwitchOver {
     }
   }
 
-  /** Like `#plan`, but applications that still run are obstacles too. */
+  /** Plans the conversion, and also reports new events and claimed tokens as obstacles. */
   async #review(isThorough: boolean): Promise<Review> {
     let growth: string[] = []
     const { conversion, obstacles } = await this.#plan(async () => {
@@ -113,7 +113,7 @@ export class SwitchOver {
     return { conversion, obstacles: [...growth, ...conversion.claims, ...advice, ...obstacles] }
   }
 
-  /** @param catchUp Gives the order the events that have arrived until the tokens were read. */
+  /** Reads the tokens and plans their conversion. `catchUp` runs in between, so that every event that a token names has been ordered. */
   async #plan(catchUp: () => Promise<unknown>): Promise<Review> {
     const { stores, table } = this.sides
     const conversion = await TokenConversion.read(stores)

@@ -31,7 +31,7 @@ export class TokenConversion {
   readonly claims: string[] = []
   /** Everything else that prevents the conversion. */
   readonly obstacles: string[] = []
-  /** The obstacles which say that a token belongs to another context, or to another copy of this one. */
+  /** The subset of `obstacles` for tokens that were converted for another context, or for another copy of this one. */
   readonly mismatches: string[] = []
 
   private constructor(private readonly entries: Map<TokenStore, readonly TokenEntry[]>) {}
