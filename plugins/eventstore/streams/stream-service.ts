@@ -290,9 +290,10 @@ export class OpenStreamCall implements StreamListener {
       consumer?.addPermits(request.value.segment, request.value.requests)
     else if (request?.$case === 'acknowledgeProgress')
       consumer?.acknowledge(request.value.segment, request.value.position)
-    else if (request?.$case === 'error')
+    else if (request?.$case === 'error') {
       consumer?.reportError(request.value.segment, request.value.error, request.value.suspect)
-    else if (request?.$case === 'seek') {
+      if (request.value.declines) consumer?.decline()
+    } else if (request?.$case === 'seek') {
       const { segment, token } = request.value
       consumer?.seek(segment, Math.min(Math.max(token, 0) - 1, this.store.lastToken()))
     }

@@ -86,10 +86,10 @@ export class Backlog {
     this.#request()
   }
 
-  /** Returns the oldest events. They stay in the backlog until `batchDone`. */
-  nextBatch(): Batch {
+  /** Returns the oldest events, or only the oldest one. They stay in the backlog until `batchDone`. */
+  nextBatch(isSingle: boolean): Batch {
     const batch: Batch[number][] = []
-    const lengthMax = Math.ceil(this.#suspects / 2) || this.batchSize
+    const lengthMax = isSingle ? 1 : Math.ceil(this.#suspects / 2) || this.batchSize
     let payloadBytes = 0
     for (const { event } of this.#held) {
       payloadBytes += event.bytes.length

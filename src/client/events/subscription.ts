@@ -24,6 +24,7 @@ import { MyelinError } from '../errors.js'
 import { heldBytesOf } from '../messages.js'
 import type { SubscribeOptions } from '../types.js'
 import { Backlog, BacklogTotals } from './backlog.js'
+import { blame, type Party } from './blame.js'
 import { headOf, trackingHistory } from './history.js'
 import { fromTracked } from './stored-events.js'
 
@@ -35,15 +36,26 @@ const INT32_MAX = 2 ** 31 - 1
 const SLOW_BATCH_MS = 5000
 /** How long a replay waits for the rest of a batch. It may never come, because of a filter or because it belongs to other segments. */
 const LINGER_MS = 20
+/** How long all batches have a single event after contention. Smaller batches would not do: two events are enough for a deadlock. */
+const CONTENTION_MS = 30_000
 
 type Failure = Parameters<NonNullable<SubscribeOptions['parkWhen']>>[0]
+
+/** Thrown by a handler that has noticed its signal between two events. The events up to this position are done. */
+export class StoppedAfter extends Error {
+  constructor(readonly position: number) {
+    super(`The batch was stopped after position ${position}`)
+  }
+}
 
 /** What `Events.start` adds to a subscription. */
 export interface SubscriptionHooks {
   /** Called whenever the server has accepted a call. */
   readonly onOpen?: () => void
-  /** Returns whether a handler's error says nothing about the event, which is then not parked. */
-  readonly isOutage?: (error: unknown) => boolean
+  /** Returns whose fault a failed batch is, given what the caller knows about its store. */
+  readonly blame?: (error: unknown) => Party
+  /** Makes each event a batch of its own, so that no finished side effect is repeated. `batchSize` then only sizes the backlog. */
+  readonly isOneByOne?: boolean
   /** The history that the context must continue. The subscription updates it, so that it includes every batch. */
   readonly seen?: { history: string }
   /** Identifies the database that keeps the positions. Each event then has a `link`. */
@@ -71,6 +83,8 @@ export class Subscription {
   readonly #totals = new BacklogTotals()
   /** The latest worker of each segment. A new worker waits for the previous one, so a segment's batches never overlap in this process. */
   readonly #workers = new Map<number, Promise<void>>()
+  /** Monotonic. It applies to all segments, because any of them may hold the locks that another one needs. */
+  #contendedUntilMs = Number.NEGATIVE_INFINITY
 
   constructor(
     private readonly session: Session,
@@ -222,6 +236,7 @@ export class Subscription {
   async #work(call: Call<StreamRequest, unknown>, segment: number, lease: Lease): Promise<void> {
     const { backlog } = lease
     const { signal } = lease.revocation
+    const { clock } = this.session.options
     const backoff = new Backoff(this.session, signal)
     const acknowledge = (position: number) =>
       call.write({ request: { $case: 'acknowledgeProgress', value: { segment, position } } })
@@ -229,27 +244,31 @@ export class Subscription {
     if (this.hooks.seek !== undefined) await this.#seek(call, segment, signal)
     for (;;) {
       await this.#monitor.until(() => !backlog.isEmpty || backlog.isIncomplete)
-      if (backlog.canBatchGrow) await this.#fillBatch(backlog)
+      const isSingle = this.hooks.isOneByOne || clock.monotonicMs() < this.#contendedUntilMs
+      if (!isSingle && backlog.canBatchGrow) await this.#fillBatch(backlog)
       if (backlog.isEmpty && !signal.aborted) lease.reopen()
       if (signal.aborted) return acknowledge(PENDING_WORK_DONE)
-      const batch = backlog.nextBatch()
+      const batch = backlog.nextBatch(isSingle)
       const { position } = batch.at(-1)!
       const event = batch[0]!
       const isIsolated = batch.length === 1
-      const report = (error: string) => {
+      const report = (error: string, declines?: true) => {
         const suspect = { token: event.position, type: event.type, id: event.id, isIsolated, attempts }
-        if (!signal.aborted) call.write({ request: { $case: 'error', value: { segment, error, suspect } } })
+        if (!signal.aborted)
+          call.write({ request: { $case: 'error', value: { segment, error, suspect, declines } } })
       }
-      const slow =
-        attempts > 0 ? undefined : this.session.options.clock.after(SLOW_BATCH_MS, () => report(''))
+      const slow = attempts > 0 ? undefined : clock.after(SLOW_BATCH_MS, () => report(''))
       const memory = this.session.reserve()
       try {
         await this.handle(batch, { segment, signal, ...(memory && { memory }) })
       } catch (error) {
+        if (error instanceof StoppedAfter) acknowledge(error.position)
         if (signal.aborted) continue
-        report(this.#report(error))
+        const party = (this.hooks.blame ?? blame)(error)
+        report(this.#report(error), party === 'instance' || undefined)
         backlog.batchFailed()
-        if (isIsolated && !this.hooks.isOutage?.(error))
+        if (party === 'contention') this.#contendedUntilMs = clock.monotonicMs() + CONTENTION_MS
+        if (party === 'event' && isIsolated)
           await this.#parkIfChosen(segment, { event, error, attempts: ++attempts }, signal)
         await backoff.wait().catch(() => {})
         continue

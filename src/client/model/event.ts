@@ -7,6 +7,9 @@ import type { AggregatePosition, Awaitable, Message, NewEvent, ReceivedMessage, 
 import { copyOf } from './copy.js'
 import { isPromise, type StandardSchema, validate } from './schema.js'
 
+/** A stored event has a later version than its definition. That is the fault of this instance, and not of the event. */
+export class NewerVersionError extends TypeError {}
+
 export interface EventOptions<Input, Data, TagKey extends string> {
   /** Validates the data when it is written, and again when it is read. Its output is stored. */
   readonly schema: StandardSchema<Input, Data>
@@ -79,7 +82,7 @@ export function defineEvent<Type extends string, Input, Data, TagKey extends str
     // Events that were written without a definition have no version, or Axon Framework's default of 0.0.1.
     const stored = Math.max(1, Number.parseInt(event.version, 10) || 1)
     if (stored > version)
-      throw new TypeError(
+      throw new NewerVersionError(
         `${name()} has version ${stored}, but this application knows only up to ${version}. Update the application`
       )
     // An upcaster may change its argument, and a retry parses the same event again.

@@ -1,3 +1,4 @@
+import type { Party } from '../events/blame.js'
 import type { Awaitable } from '../types.js'
 
 /** The database of a read model. It keeps one checkpoint per projection, which is an opaque text under a key. */
@@ -17,6 +18,11 @@ export interface ProjectionStore<Transaction> {
   write(transaction: Transaction, key: string, checkpoint: string): unknown
   /** Called after each handler. Throws if the transaction has ended, so that later handlers do not run outside it. */
   check?(transaction: Transaction): void
+  /**
+   * Returns whose fault an error of the database is, or undefined if that depends on who has thrown it. It is called for each cause. Return
+   * `event` for an error with which a commit refuses what the handlers have written, such as that of a deferred constraint.
+   */
+  blame?(error: unknown): Party | undefined
 }
 
 export const CHECKPOINTS_TABLE = 'myelin_checkpoints (name text PRIMARY KEY, checkpoint text NOT NULL)'

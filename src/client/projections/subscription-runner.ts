@@ -2,11 +2,12 @@ import { rpcs } from '../../wire/generated/rpcs.js'
 import type { GetProgressResponse } from '../../wire/generated/stream-control.js'
 import type { BatchHandler } from '../api.js'
 import { retrying, TimedRetry } from '../calls/retry.js'
+import { blame, type Party } from '../events/blame.js'
 import { Subscription, type SubscriptionHooks } from '../events/subscription.js'
 import type { SubscribeOptions } from '../types.js'
 import { EventFailure, Runner, type Status } from './runner.js'
 
-/** Small, because the side effects of the current batch are repeated after a crash. */
+/** Small, because side effects are slow, so that little is gained by fetching events far ahead. */
 const BATCH_SIZE = 10
 
 /** Runs handlers on a persistent stream, whose positions the server keeps. */
@@ -17,15 +18,8 @@ export class SubscriptionRunner extends Runner {
   protected async run(signal: AbortSignal, onOpen: () => void): Promise<void> {
     // Fails unless all nodes support what follows.
     await this.progress(signal)
-    // A failed batch is repeated in halves, which need not repeat the side effects that have succeeded.
-    const handled = new WeakSet<object>()
-    const handle: BatchHandler = async (batch, { signal }) => {
-      for (const event of batch) {
-        if (!handled.has(event)) await this.handle(event, signal)
-        handled.add(event)
-      }
-    }
-    await this.subscribe(handle, { signal, batchSize: BATCH_SIZE }, { onOpen })
+    const handle: BatchHandler = ([event], { signal }) => this.handle(event!, signal)
+    await this.subscribe(handle, { signal, batchSize: BATCH_SIZE }, { onOpen, isOneByOne: true })
   }
 
   protected async status(): Promise<Status> {
@@ -45,8 +39,15 @@ export class SubscriptionRunner extends Runner {
       filter: this.filter,
       parkWhen: parkWhen && (failure => parkWhen({ ...failure, error: (failure.error as Error).cause }))
     }
-    const isOutage = (error: unknown) => !(error instanceof EventFailure)
-    return new Subscription(this.session, this.definition.name, handle, options, { ...hooks, isOutage }).run()
+    const allHooks = { ...hooks, blame: (error: unknown) => this.blame(error) }
+    return new Subscription(this.session, this.definition.name, handle, options, allHooks).run()
+  }
+
+  protected blame(error: unknown): Party {
+    return blame(error, {
+      isFromHandler: error instanceof EventFailure,
+      store: this.definition.options.store
+    })
   }
 
   protected progress(signal?: AbortSignal): Promise<GetProgressResponse> {

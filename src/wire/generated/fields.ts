@@ -186,7 +186,7 @@ export const messageFields = {
   'streams.Requests': '1 segment varint32, 2 requests varint32',
   'streams.ResetStreamConfiguration': '1 head google.protobuf.Empty, 2 tail google.protobuf.Empty, 3 datetime varint64, 4 position varint64',
   'streams.ResetStreamRequest': '1 stream_id string, 2 options streams.ResetStreamConfiguration',
-  'streams.SegmentError': '1 segment varint32, 2 error string, 1001 suspect myelin.Suspect',
+  'streams.SegmentError': '1 segment varint32, 2 error string, 1001 suspect myelin.Suspect, 1010 declines varint32',
   'streams.SegmentPosition': '1 segment varint32, 2 position varint64, 3 client_id string, 4 error string, 1001 suspect myelin.Suspect',
   'streams.SequencingPolicy': '1 policy_name string, 2 parameter string repeated',
   'streams.StreamRequest': '1 open streams.Open, 2 acknowledgeProgress streams.ProgressAcknowledgement, 3 requests streams.Requests, 4 error streams.SegmentError, 1010 seek myelin.Seek, 1001 history string',

@@ -99,7 +99,11 @@ export interface SegmentError {
   segment: number;
   error: string;
   /** The start of the batch that has failed or, if `error` is empty, is taking long. The segment's earlier events have been handled. */
-  suspect: Suspect | undefined;
+  suspect:
+    | Suspect
+    | undefined;
+  /** The failure is the client's own, as when the event is newer than its code. For a while, other clients get the segments, if there are any. */
+  declines?: boolean | undefined;
 }
 
 export interface SegmentPosition {
@@ -934,7 +938,7 @@ export const ResetStreamRequest: MessageFns<ResetStreamRequest> = {
 };
 
 function createBaseSegmentError(): SegmentError {
-  return { segment: 0, error: "", suspect: undefined };
+  return { segment: 0, error: "", suspect: undefined, declines: undefined };
 }
 
 export const SegmentError: MessageFns<SegmentError> = {
@@ -947,6 +951,9 @@ export const SegmentError: MessageFns<SegmentError> = {
     }
     if (message.suspect !== undefined) {
       Suspect.encode(message.suspect, writer.uint32(8010).fork()).join();
+    }
+    if (message.declines !== undefined) {
+      writer.uint32(8080).bool(message.declines);
     }
     return writer;
   },
@@ -986,6 +993,14 @@ export const SegmentError: MessageFns<SegmentError> = {
             }
 
             message.suspect = Suspect.decode(reader, reader.uint32());
+            continue;
+          }
+          case 1010: {
+            if (tag !== 8080) {
+              break;
+            }
+
+            message.declines = reader.bool();
             continue;
           }
         }

@@ -1,5 +1,12 @@
 import type { Test } from 'tap'
-import { type BatchHandler, type Client, rpcs, type SubscribeOptions } from '../../../src/client/index.js'
+import { z } from 'zod'
+import {
+  type BatchHandler,
+  type Client,
+  defineEvent,
+  rpcs,
+  type SubscribeOptions
+} from '../../../src/client/index.js'
 import { ManualClock } from '../../../src/kernel/manual-clock.js'
 import { streamProperties } from '../../support/stream-client.js'
 import { until } from '../../support/until.js'
@@ -175,6 +182,23 @@ export async function testSubscriptions(t: Test, open: OpenClient): Promise<void
       [13, 1],
       [13, 2]
     ])
+  })
+
+  await t.test('a newer event is never parked, and goes to a subscriber that knows it', async t => {
+    const errors: unknown[] = []
+    const outdated = await open(t, 'classic', { onError: error => errors.push(error) })
+    const name = unique('stream')
+    const options = { from: await client.events.head(), parkWhen: () => true }
+    const Counted = defineEvent('Counted', { schema: z.number() })
+    const seen: unknown[] = []
+    await client.events.append([Counted(1), { type: 'Counted', version: '2', data: 2 }, Counted(3)])
+    const parse: BatchHandler = async batch => seen.push(...(await Promise.all(batch.map(Counted.parse))))
+    const stopOutdated = start(outdated, name, parse, options)
+    await until('it has failed repeatedly', () => errors.length >= 5)
+    const stopCurrent = start(client, name, batch => seen.push(...batch.map(({ data }) => data)), options)
+    await until('the last event', () => seen.includes(3))
+    await Promise.all([stopOutdated(), stopCurrent()])
+    t.strictSame(seen, [1, 2, 3])
   })
 
   await t.test('two subscribers share the segments, and get only what passes the filter', async t => {

@@ -30,6 +30,7 @@ interface JoinedStream {
   readonly progress: Pick<ProgressWriter, 'report' | 'reportSeek' | 'reportStall' | 'flush'>
   wake(): void
   advanced(): void
+  reconcile(): void
   release(lease: Lease): void
   revoke(lease: Lease): void
   endRetry(lease: Lease, outcome: RetryOutcome): void
@@ -45,6 +46,8 @@ interface ExpiredLease {
 /** A sentinel position. The Java connector sends it as an acknowledgement when it has finished processing a closed segment. */
 const PENDING_WORK_DONE = -45
 const AMBIGUOUS_ACK_DELAY_MS = 1000
+/** A client that has declined gets segments again after this time, because the cause may have passed, as when a migration has run. */
+const DECLINE_MS = 60_000
 
 /**
  * One client of a persistent stream (an OpenStream call). Messages about segments that the client does not hold are ignored, because they
@@ -54,6 +57,8 @@ export class Consumer implements LeaseHolder {
   readonly clientId: string
   isBlocked = false
   isDisconnected = false
+  /** Set while the client gets segments only if all other clients have declined too. */
+  declineTimer: Timer | undefined
   readonly #expiredLeases = new Map<number, ExpiredLease>()
 
   constructor(
@@ -124,6 +129,17 @@ export class Consumer implements LeaseHolder {
       this.delivery.revoke(lease)
     } else if (error === '' && suspect === undefined) progress.report(lease, lease.reportedToken, '')
     else progress.reportStall(lease, error || undefined)
+  }
+
+  /** Offers the client's segments to the others, which may run a release that can handle their events. */
+  decline(): void {
+    if (this.isDisconnected) return
+    if (this.declineTimer === undefined) this.delivery.reconcile()
+    this.declineTimer?.cancel()
+    this.declineTimer = this.delivery.clock.after(DECLINE_MS, () => {
+      this.declineTimer = undefined
+      this.delivery.reconcile()
+    })
   }
 
   /** Resumes delivery after backpressure has cleared. */

@@ -90,6 +90,7 @@ export class StreamDelivery {
   remove(consumer: Consumer, how: 'finished' | 'lost'): void {
     if (!this.#consumers.delete(consumer)) return
     consumer.isDisconnected = true
+    consumer.declineTimer?.cancel()
     const { lostClientMs } = this.deps.options
     for (const lease of this.leases.values()) {
       if (lease.consumer !== consumer) continue
@@ -236,7 +237,9 @@ export class StreamDelivery {
   #assign(record: StreamRecord): void {
     const owners = record.positions.map((_, segment) => this.#owners[segment])
     const isDelivering = this.#onAllReleased === undefined && !record.isPaused
-    this.#owners = assignSegments(owners, isDelivering ? [...this.#consumers] : [])
+    const candidates = isDelivering ? this.consumers : []
+    const willing = candidates.filter(({ declineTimer }) => declineTimer === undefined)
+    this.#owners = assignSegments(owners, willing.length > 0 ? willing : candidates)
     const isOutdated = this.#feed.record.generation !== record.generation
     const { pending } = this.progress
     const positions = advancePositions(record, pending)
