@@ -14,6 +14,7 @@ export {
   Rejection,
   UnavailableError
 } from './errors.js'
+export type { RetryOptions } from './events/retry-policy.js'
 export { withCorrelationId } from './middleware/causation.js'
 export { Erased, Shredded } from './model/erasure-events.js'
 export {

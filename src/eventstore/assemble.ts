@@ -47,7 +47,7 @@ export function builtInFeatures(options: FeatureOptions) {
   const streams = configureFeature(streamFeature, {
     plugins,
     dcb,
-    options: options.streams ?? DEFAULT_STREAM_OPTIONS
+    options: { ...(options.streams ?? DEFAULT_STREAM_OPTIONS), scheduleClock: options.scheduleClock }
   })
   const deletion = configureFeature(deletionFeature, { transformations, retention, dcb })
   const keyedSnapshots = configureFeature(keyedSnapshotFeature, { dcb })

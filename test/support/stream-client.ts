@@ -1,9 +1,11 @@
 import {
   type InitializationProperties,
+  type Open,
   StreamRequest,
   StreamSignal,
   type StreamStatus
 } from '../../src/wire/generated/persistent-streams.js'
+import type { NextAttempt } from '../../src/wire/generated/stream-control.js'
 import { decodeMessage, encodeMessage } from '../../src/wire/index.js'
 import type { BytesClient } from './bytes-client.js'
 
@@ -53,8 +55,8 @@ export class StreamClient {
     return this.events.map(({ token }) => token).sort((a, b) => a - b)
   }
 
-  open(streamId: string, initializationProperties?: InitializationProperties): this {
-    this.send({ $case: 'open', value: { streamId, clientId: 'reader', initializationProperties } })
+  open(streamId: string, initializationProperties?: InitializationProperties, more?: Partial<Open>): this {
+    this.send({ $case: 'open', value: { streamId, clientId: 'reader', initializationProperties, ...more } })
     return this
   }
 
@@ -67,9 +69,9 @@ export class StreamClient {
   }
 
   /** Reports that the handler has failed on one event, as `myelin/client` does. */
-  fail(segment: number, token: number, error = 'boom'): void {
+  fail(segment: number, token: number, error = 'boom', nextAttempt?: NextAttempt): void {
     const suspect = { token, type: 'Poison', id: `e${token}`, isIsolated: true, attempts: 0 }
-    this.send({ $case: 'error', value: { segment, error, suspect } })
+    this.send({ $case: 'error', value: { segment, error, suspect, nextAttempt } })
   }
 
   acknowledgeAll(): void {

@@ -18,7 +18,7 @@ export function streamHealth(eventStore: Pick<EventStore, 'stores'>): HealthChec
           const problem = problemOf(store, record)
           if (problem === undefined) continue
           problems.push(problem)
-          if (problem.kind === 'streamFailing' && Object.values(record.errors).some(Boolean)) inError++
+          if (problem.kind === 'streamFailing' && problem.quote) inError++
         }
       return healthOf(problems, { inError })
     }
@@ -52,15 +52,31 @@ function problemOf(store: ContextStore, record: StreamRecord): Problem | undefin
       'Start its application, or pause or delete the stream'
     )
   const remedy = 'Fix the cause in the application, or skip the event'
+  const failed = parked.filter(
+    ({ attempts, isRetrying, keyHash }) => keyHash !== undefined && isRetrying && attempts > 0
+  )
+  const stopping = parked.find(({ stopsSegment }) => stopsSegment)
+  const first = stopping ?? failed[0]
+  // A segment that waits for a parked event is stalled too, but that event is the cause.
+  if (failing === undefined && first !== undefined && (stopping !== undefined || stuck === undefined)) {
+    const others = stopping ? 'All later events of its segment' : 'The later events of its sequence key'
+    const meaning = `${describeFailure(first)}. ${others} wait for it`
+    const retry = 'Fix the cause in the application, and then retry the event, or discard it'
+    return { ...problem('streamFailing', 'is in error', meaning, retry), quote: first.error }
+  }
   if (stuck !== undefined)
     return problem('streamFailing', failing === undefined ? 'is stalled' : 'is in error', cause, remedy)
-  if (parked.length === 0) return undefined
+  if (parked.every(({ keyHash, isRetrying }) => keyHash !== undefined && isRetrying)) return undefined
   return problem(
     'eventsParked',
     'has parked events',
     `It has skipped ${parked.length}, starting with event ${parked[0]!.token}`,
     'Fix the handler and retry them, or discard them'
   )
+}
+
+function describeFailure({ token, type, id, attempts }: NonNullable<StreamRecord['parked']>[number]): string {
+  return `Event ${token} (${type}, id ${id}) has failed ${attempts === 1 ? 'once' : `${attempts} times`}`
 }
 
 function describeSegment({ stalls, positions }: StreamRecord, segment: number): string {

@@ -115,7 +115,7 @@ export function streamService(
         await streams.ready()
         const caller = callerOf(call)
         if (caller.kind === 'reader') streams.checkAccess(streamId, caller)
-        await streams.skip(streamId, segment, token)
+        await streams.skip(streamId, segment, token, { ...caller, memory: call.memory })
         return Buffer.alloc(0)
       }),
       leaderMethod(`${CONTROL}/ChangeStream`, CHANGE, async (request, call) => {
@@ -126,11 +126,12 @@ export function streamService(
         return Buffer.alloc(0)
       }),
       leaderMethod(`${CONTROL}/GetProgress`, 'LIST_PERSISTENT_STREAMS', async (request, call) => {
-        const { streamId } = decodeGetProgressRequest(request)
-        const progress = await streamsOf(call).progress(streamId)
+        const { streamId, marker } = decodeGetProgressRequest(request)
+        const progress = await streamsOf(call).progress(streamId, marker)
         return encodeMessage(GetProgressResponse, {
           ...progress,
-          segments: errorsFor(call, progress.segments)
+          segments: errorsFor(call, progress.segments),
+          skipped: errorsFor(call, progress.skipped)
         })
       }),
       listStreamMethod(
@@ -291,8 +292,9 @@ export class OpenStreamCall implements StreamListener {
     else if (request?.$case === 'acknowledgeProgress')
       consumer?.acknowledge(request.value.segment, request.value.position)
     else if (request?.$case === 'error') {
-      consumer?.reportError(request.value.segment, request.value.error, request.value.suspect)
-      if (request.value.declines) consumer?.decline()
+      const { segment, error, suspect, nextAttempt, declines } = request.value
+      consumer?.reportError(segment, error, suspect, nextAttempt)
+      if (declines) consumer?.decline()
     } else if (request?.$case === 'seek') {
       const { segment, token } = request.value
       consumer?.seek(segment, Math.min(Math.max(token, 0) - 1, this.store.lastToken()))
@@ -305,13 +307,15 @@ export class OpenStreamCall implements StreamListener {
     initializationProperties,
     explicitOptions,
     storeId,
-    confirms
+    confirms,
+    keepsOrder,
+    addsTypes
   }: Open): Promise<void> {
     const streams = this.store.feature(streamFeature)
     const { rights, memory } = this.call
     const client = { caller: rights.identity.id, memory }
     const isProjection = storeId !== undefined
-    const opener = { ...callerOf(this.call), memory, isProjection }
+    const opener = { ...callerOf(this.call), memory, isProjection, addsTypes }
     // A new leader may not have applied a change of the owner yet.
     await streams.ready()
     streams.checkAccess(streamId, opener, initializationProperties?.filter)
@@ -323,10 +327,18 @@ export class OpenStreamCall implements StreamListener {
     if (isProjection) streams.checkProjection(streamId, initializationProperties)
     const record = streams.records.get(streamId)
     if (record && initializationProperties && explicitOptions)
-      checkExplicitOptions(record, initializationProperties, explicitOptions)
+      checkExplicitOptions(record, initializationProperties, {
+        ...explicitOptions,
+        ...(addsTypes && { filter: false })
+      })
+    if (keepsOrder) await streams.keepOrder(streamId)
+    if (addsTypes && initializationProperties)
+      await streams.addTypes(streamId, initializationProperties.filter)
+    if (this.#isClosed) return
     this.#consumer = streams.deliveries.join(streamId, clientId, {
       ...client,
       storeId,
+      filter: initializationProperties?.filter,
       send: signals => (Buffer.isBuffer(signals) ? this.call.write(signals) : writeBatch(this.call, signals)),
       hasCapacityFor: bytes => this.#memory.hasCapacityFor(bytes),
       batchSent: () => this.#memory.batchSent(),

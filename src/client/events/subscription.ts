@@ -2,15 +2,17 @@ import { setImmediate } from 'node:timers/promises'
 import type {
   Open,
   PersistentStreamEvent,
+  SegmentError,
   SequencingPolicy,
   StreamRequest
 } from '../../wire/generated/persistent-streams.js'
 import { rpcs } from '../../wire/generated/rpcs.js'
+import type { NextAttempt } from '../../wire/generated/stream-control.js'
 import type { BatchHandler } from '../api.js'
 import type { Call } from '../calls/call.js'
 import { Backoff, EndlessRetry, MovedError, retrying } from '../calls/retry.js'
 import type { Session } from '../calls/session.js'
-import { abortable, Monitor, onAbort, within } from '../calls/waiting.js'
+import { abortable, Monitor, onAbort, sleep, within } from '../calls/waiting.js'
 import {
   checkArray,
   checkFunction,
@@ -39,7 +41,10 @@ const LINGER_MS = 20
 /** How long all batches have a single event after contention. Smaller batches would not do: two events are enough for a deadlock. */
 const CONTENTION_MS = 30_000
 
-type Failure = Parameters<NonNullable<SubscribeOptions['parkWhen']>>[0]
+/** The least time for which a worker waits for the server to take a failed event away, before it repeats the event by itself. */
+const PARKING_WAIT_MS = 1000
+
+export type Failure = Parameters<NonNullable<SubscribeOptions['parkWhen']>>[0]
 
 /** Thrown by a handler that has noticed its signal between two events. The events up to this position are done. */
 export class StoppedAfter extends Error {
@@ -54,6 +59,12 @@ export interface SubscriptionHooks {
   readonly onOpen?: () => void
   /** Returns whose fault a failed batch is, given what the caller knows about its store. */
   readonly blame?: (error: unknown) => Party
+  /** Returns what the server is to do with an event that has failed. Each event then has `attempts` once it has failed. */
+  readonly nextAttempt?: (failure: Failure) => NextAttempt
+  /** Whether the types of the filter are added to those of an existing stream. */
+  readonly addsTypes?: boolean
+  /** The number of segments of a new stream, unless the options set it. */
+  readonly segments?: number
   /** Makes each event a batch of its own, so that no finished side effect is repeated. `batchSize` then only sizes the backlog. */
   readonly isOneByOne?: boolean
   /** The history that the context must continue. The subscription updates it, so that it includes every batch. */
@@ -96,7 +107,7 @@ export class Subscription {
     checkFunction('handle', handle)
     checkOptions(options, 'from', 'segments', 'policy', 'filter', 'batchSize', 'parkWhen', 'strict')
     if (options.parkWhen !== undefined) checkFunction('parkWhen', options.parkWhen)
-    const { from = 0, segments = 1, filter = '', batchSize = 100 } = options
+    const { from = 0, segments = hooks.segments ?? 1, filter = '', batchSize = 100 } = options
     this.#batchSize = checkInteger('batchSize', batchSize, 1, 10_000)
     this.#retry = new EndlessRetry(session, this.#stop.signal)
     this.#seen = hooks.seen ?? { history: '' }
@@ -105,6 +116,8 @@ export class Subscription {
       clientId: session.options.clientId,
       storeId: hooks.storeId,
       confirms: hooks.onOpen && true,
+      keepsOrder: hooks.nextAttempt && true,
+      addsTypes: hooks.addsTypes,
       initializationProperties: {
         streamName: name,
         segments: checkInteger('segments', segments, 1, INT32_MAX),
@@ -168,13 +181,14 @@ export class Subscription {
         if (isLeaving || response === null) continue
         // The options have been accepted, and nothing that happens to the stream later makes them a mistake.
         this.#open.explicitOptions = undefined
-        const { segment, type, isRetry, link } = response
+        const { segment, type, isRetry, attempts, link } = response
         if (type === undefined) this.hooks.onOpen?.()
         const lease = leases.get(segment)
         if (type?.$case === 'event') {
           if (lease !== undefined)
             this.#receive(lease, type.value, call.responseBytes, {
               ...(isRetry && { isRetry }),
+              ...(attempts && this.hooks.nextAttempt && { attempts }),
               ...(link && { link })
             })
           continue
@@ -252,10 +266,10 @@ export class Subscription {
       const { position } = batch.at(-1)!
       const event = batch[0]!
       const isIsolated = batch.length === 1
-      const report = (error: string, declines?: true) => {
+      const report = (error: string, details?: Pick<SegmentError, 'declines' | 'nextAttempt'>) => {
         const suspect = { token: event.position, type: event.type, id: event.id, isIsolated, attempts }
         if (!signal.aborted)
-          call.write({ request: { $case: 'error', value: { segment, error, suspect, declines } } })
+          call.write({ request: { $case: 'error', value: { segment, error, suspect, ...details } } })
       }
       const slow = attempts > 0 ? undefined : clock.after(SLOW_BATCH_MS, () => report(''))
       const memory = this.session.reserve()
@@ -265,12 +279,16 @@ export class Subscription {
         if (error instanceof StoppedAfter) acknowledge(error.position)
         if (signal.aborted) continue
         const party = (this.hooks.blame ?? blame)(error)
-        report(this.#report(error), party === 'instance' || undefined)
+        if (party === 'event' && isIsolated) attempts = (attempts || failedAttemptsOf(event)) + 1
+        const failure = party === 'event' && isIsolated ? { event, error, attempts } : undefined
+        const nextAttempt = failure && this.hooks.nextAttempt?.(failure)
+        report(this.#report(error), { declines: party === 'instance' || undefined, nextAttempt })
         backlog.batchFailed()
         if (party === 'contention') this.#contendedUntilMs = clock.monotonicMs() + CONTENTION_MS
-        if (party === 'event' && isIsolated)
-          await this.#parkIfChosen(segment, { event, error, attempts: ++attempts }, signal)
-        await backoff.wait().catch(() => {})
+        if (failure !== undefined) await this.#parkIfChosen(segment, failure, signal)
+        if (nextAttempt !== undefined) Object.assign(event, { attempts })
+        const waitMs = nextAttempt && Math.max(nextAttempt.afterMs ?? 0, PARKING_WAIT_MS)
+        await (waitMs === undefined ? backoff.wait() : sleep(clock, waitMs, [signal])).catch(() => {})
         continue
       } finally {
         slow?.cancel()
@@ -330,6 +348,11 @@ export class Subscription {
       if (!signal.aborted) this.session.report(error)
     }
   }
+}
+
+/** Returns how often an event has failed, on any instance. Only a subscription with the hook `nextAttempt` knows that. */
+export function failedAttemptsOf(event: object): number {
+  return (event as { attempts?: number }).attempts ?? 0
 }
 
 /** Without a policy, the server uses its default where that is safe. */

@@ -1,17 +1,19 @@
 /** Definitions of projections and subscriptions. They are plain data, which `Events.start` runs (ADR 65). */
 
 import { checkFunction, checkInteger, checkName, checkObject } from '../check.js'
+import { type RetryOptions, toRetryPolicy } from '../events/retry-policy.js'
 import type { EventReader } from '../model/event.js'
 import { type Handlers, withHandler } from '../model/handlers.js'
 import type { Abortable, Duration, StoredEvent, SubscribeOptions } from '../types.js'
 import type { ProjectionStore } from './store.js'
 
-const STREAM_OPTIONS = ['segments', 'policy', 'batchSize', 'parkWhen'] as const
+const STREAM_OPTIONS = ['segments', 'policy', 'batchSize', 'parkWhen', 'retry'] as const
 
-export type SubscriptionOptions<TagKey = string> = Pick<
-  SubscribeOptions<TagKey>,
-  'from' | (typeof STREAM_OPTIONS)[number]
->
+export interface SubscriptionOptions<TagKey = string>
+  extends Pick<SubscribeOptions<TagKey>, 'from' | 'segments' | 'policy' | 'batchSize' | 'parkWhen'> {
+  /** While a failed event waits, so do the later events of its sequence key. Without a `policy`, all later events do. */
+  readonly retry?: RetryOptions | undefined
+}
 
 export interface ProjectionOptions<Transaction, TagKey = string>
   extends Omit<SubscriptionOptions<TagKey>, 'from'> {
@@ -49,7 +51,7 @@ export interface ReachedOptions extends Abortable {
 export interface RunningProcessor {
   /**
    * Waits until the events before a marker have been handled or parked, by whichever instance. Without a marker, waits for all events that
-   * have been acknowledged so far. At the timeout, throws AXONIQ-5006 with what is holding it up.
+   * have been acknowledged so far. With a `policy`, an event that waits for a retry holds up no marker but that of its own append. At the timeout, throws AXONIQ-5006 with what is holding it up.
    */
   reached(marker?: number, options?: ReachedOptions): Promise<void>
   /** Lets the running batches finish, and leaves the work to the other instances. */
@@ -92,6 +94,7 @@ function define(
   handlers: Processor['handlers'] = new Map()
 ): Processor {
   if (options.parkWhen !== undefined) checkFunction('parkWhen', options.parkWhen)
+  toRetryPolicy(options.retry)
   const on: Processor['on'] = (event, handle) =>
     define(name, options, withHandler(name, handlers, event, handle as EventHandler<unknown, unknown>))
   return { name, options, handlers, on }

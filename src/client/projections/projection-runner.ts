@@ -50,8 +50,8 @@ export class ProjectionRunner extends SubscriptionRunner {
     }
   }
 
-  protected override async status(): Promise<Status> {
-    const { progress, checkpoint, history } = await this.#inspect()
+  protected override async status(marker?: number): Promise<Status> {
+    const { progress, checkpoint, history } = await this.#inspect(undefined, marker)
     if (checkpoint === undefined) return { marker: -1, reason: 'No instance has set it up in this database' }
     addProgress(checkpoint, progress, history)
     return statusOf(progress, segment => startOf(checkpoint, segment, progress))
@@ -135,8 +135,8 @@ export class ProjectionRunner extends SubscriptionRunner {
   }
 
   /** Reads the checkpoint after the progress, so it must contain whatever the server knows to be acknowledged. */
-  async #inspect(signal?: AbortSignal) {
-    const progress = await this.progress(signal)
+  async #inspect(signal?: AbortSignal, marker?: number) {
+    const progress = await this.progress(signal, marker)
     this.#key = `${progress.context}/${this.definition.name}`
     const checkpoint = this.#parse(await this.#store.read(this.#key))
     const history = await this.reader.history(checkpoint?.history ?? '', signal).catch(cause => {

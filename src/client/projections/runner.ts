@@ -18,6 +18,8 @@ export class EventFailure extends HandlerError {}
 export interface Status {
   readonly marker: number
   readonly reason: string
+  /** The first event that has been passed over and waits for a retry. */
+  readonly waiting?: Status | undefined
 }
 
 /** What all kinds of processor share: their lifetime, the call of a handler, and `reached`. */
@@ -32,7 +34,8 @@ export abstract class Runner {
 
   /** Handles events until the signal is aborted. Calls `onStarted` once it is clear that the definition can be run. */
   protected abstract run(signal: AbortSignal, onStarted: () => void): Promise<void>
-  protected abstract status(): Promise<Status>
+  /** With a marker, only the events of the append that has returned it count as waiting. */
+  protected abstract status(marker?: number): Promise<Status>
 
   /** Implements `Events.start`. */
   async start(signal: AbortSignal | undefined): Promise<RunningProcessor> {
@@ -87,6 +90,10 @@ export abstract class Runner {
       for (let delayMs = 1; ; delayMs = Math.min(1.5 * delayMs, POLL_MS_MAX)) {
         this.#polling ??= this.#poll()
         status = await abortable(this.#polling, signals)
+        // The failure of one entity must not hold up the readers of all others.
+        if (marker !== undefined && status.marker >= target && status.waiting)
+          status = await abortable(this.#read(marker), signals)
+        if (status.waiting && status.waiting.marker < target) status = status.waiting
         if (status.marker >= target) return
         await sleep(clock, delayMs, signals)
       }
@@ -95,14 +102,18 @@ export abstract class Runner {
     }
   }
 
-  async #poll(): Promise<Status> {
+  #poll(): Promise<Status> {
+    return this.#read().finally(() => {
+      this.#polling = undefined
+    })
+  }
+
+  async #read(marker?: number): Promise<Status> {
     try {
-      return await this.status()
+      return await this.status(marker)
     } catch (error) {
       if (error instanceof MyelinError && !isTransient(error)) throw error
       return { marker: -1, reason: `Its progress could not be read: ${reasonOf(error)}` }
-    } finally {
-      this.#polling = undefined
     }
   }
 

@@ -1,29 +1,48 @@
 import { rpcs } from '../../wire/generated/rpcs.js'
-import type { GetProgressResponse } from '../../wire/generated/stream-control.js'
+import type { GetProgressResponse, NextAttempt, SkippedEvent } from '../../wire/generated/stream-control.js'
 import type { BatchHandler } from '../api.js'
 import { retrying, TimedRetry } from '../calls/retry.js'
+import { MyelinError } from '../errors.js'
 import { blame, type Party } from '../events/blame.js'
-import { Subscription, type SubscriptionHooks } from '../events/subscription.js'
-import type { SubscribeOptions } from '../types.js'
+import { DEFAULT_RETRY, delayAfter, type RetryPolicy, toRetryPolicy } from '../events/retry-policy.js'
+import { type Failure, Subscription, type SubscriptionHooks } from '../events/subscription.js'
+import { NewerVersionError } from '../model/event.js'
+import type { StoredEvent, SubscribeOptions } from '../types.js'
 import { EventFailure, Runner, type Status } from './runner.js'
 
 /** Small, because side effects are slow, so that little is gained by fetching events far ahead. */
 const BATCH_SIZE = 10
+/** The type of an event that was deleted while it waited for a retry. */
+const DELETED_TYPE = 'empty'
+/** A projection's failures burden nobody else, and its readers are waiting. */
+const PROJECTION_RETRY: RetryPolicy = { ...DEFAULT_RETRY, maxDelayMs: 60_000 }
 
 /** Runs handlers on a persistent stream, whose positions the server keeps. */
 export class SubscriptionRunner extends Runner {
   protected readonly filter =
     `payloadType in [${[...this.definition.handlers.keys()].sort().map(quote).join(', ')}]`
+  /** Whether the server can retry events at a set time, as of the latest `progress`. */
+  #schedulesRetries = false
 
   protected async run(signal: AbortSignal, onOpen: () => void): Promise<void> {
     // Fails unless all nodes support what follows.
     await this.progress(signal)
-    const handle: BatchHandler = ([event], { signal }) => this.handle(event!, signal)
-    await this.subscribe(handle, { signal, batchSize: BATCH_SIZE }, { onOpen, isOneByOne: true })
+    const handle: BatchHandler = ([event], { signal }) => this.#handleKnown(event!, signal)
+    const hooks = { onOpen, isOneByOne: true, addsTypes: true }
+    await this.subscribe(handle, { signal, batchSize: BATCH_SIZE }, hooks)
   }
 
-  protected async status(): Promise<Status> {
-    const progress = await this.progress()
+  /** The stream has the types of all releases, so an event without a handler is work for another one. */
+  #handleKnown(event: StoredEvent, signal: AbortSignal): Promise<void> {
+    const { name, handlers } = this.definition
+    if (handlers.has(event.type) || event.type === DELETED_TYPE) return this.handle(event, signal)
+    throw new NewerVersionError(
+      `${name} has no handler for ${event.type} at position ${event.position}, unlike another release. Update the application. To ignore the type, give it an empty handler`
+    )
+  }
+
+  protected async status(marker?: number): Promise<Status> {
+    const progress = await this.progress(undefined, marker)
     return statusOf(progress, segment => progress.segments[segment]!.marker)
   }
 
@@ -32,15 +51,49 @@ export class SubscriptionRunner extends Runner {
     defaults: SubscribeOptions,
     hooks: SubscriptionHooks
   ): Promise<void> {
-    const { store, version, setup, parkWhen, ...chosen } = this.definition.options
+    const { store, version, setup, parkWhen, retry, ...chosen } = this.definition.options
     const options: SubscribeOptions = {
       ...defaults,
       ...chosen,
       filter: this.filter,
-      parkWhen: parkWhen && (failure => parkWhen({ ...failure, error: (failure.error as Error).cause }))
+      // Until all nodes have been upgraded, parking takes a call of its own.
+      parkWhen: this.#schedulesRetries ? undefined : failure => this.#isParked(failure)
     }
-    const allHooks = { ...hooks, blame: (error: unknown) => this.blame(error) }
-    return new Subscription(this.session, this.definition.name, handle, options, allHooks).run()
+    const blame = (error: unknown) => this.blame(error)
+    const nextAttempt = (failure: Failure) => this.#nextAttempt(failure)
+    return new Subscription(this.session, this.definition.name, handle, options, {
+      ...hooks,
+      blame,
+      nextAttempt
+    }).run()
+  }
+
+  /** Whether the definition must not run with a server that forgets when an event is to be retried. */
+  protected get needsScheduledRetries(): boolean {
+    return this.definition.options.retry !== undefined
+  }
+
+  protected retryPolicyOf(_event: StoredEvent): RetryPolicy {
+    const { retry, store } = this.definition.options
+    return toRetryPolicy(retry, store && PROJECTION_RETRY)
+  }
+
+  /** Without a policy, nothing says which events are independent. Parking is the user's decision to go on regardless. */
+  #nextAttempt(failure: Failure): NextAttempt {
+    const isParked = this.#schedulesRetries && this.#isParked(failure)
+    const afterMs = isParked ? undefined : delayAfter(failure.attempts, this.retryPolicyOf(failure.event))
+    return { afterMs, stopsSegment: afterMs !== undefined && this.definition.options.policy === undefined }
+  }
+
+  #isParked(failure: Failure): boolean {
+    try {
+      return (
+        this.definition.options.parkWhen?.({ ...failure, error: (failure.error as Error).cause }) === true
+      )
+    } catch (error) {
+      this.session.report(error)
+      return false
+    }
   }
 
   protected blame(error: unknown): Party {
@@ -50,29 +103,41 @@ export class SubscriptionRunner extends Runner {
     })
   }
 
-  protected progress(signal?: AbortSignal): Promise<GetProgressResponse> {
-    return retrying(new TimedRetry(this.session, signal), async () => {
+  protected async progress(signal?: AbortSignal, marker?: number): Promise<GetProgressResponse> {
+    const progress = await retrying(new TimedRetry(this.session, signal), async () => {
       const call = await this.session.open(rpcs.StreamControl.GetProgress, signal)
-      call.write({ streamId: this.definition.name })
+      call.write({ streamId: this.definition.name, marker })
       return call.response()
     })
+    this.#schedulesRetries = progress.schedulesRetries
+    if (progress.schedulesRetries || !this.needsScheduledRetries) return progress
+    throw new MyelinError(
+      'AXONIQ-2311',
+      `${this.definition.name} needs retry policies, which a node of the context does not support. Upgrade all nodes`
+    )
   }
 }
 
 /** Returns the status of the slowest segment. */
 export function statusOf(
-  { segments, isPaused }: GetProgressResponse,
+  { segments, isPaused, skipped }: GetProgressResponse,
   markerOf: (segment: number) => number
 ): Status {
   if (segments.length === 0) return { marker: -1, reason: 'No instance has started it' }
   const markers = segments.map((_, segment) => markerOf(segment))
   const marker = Math.min(...markers)
+  const waiting = skipped.find(({ isWaiting }) => isWaiting)
+  const describe = ({ token, error }: SkippedEvent) =>
+    `Event ${token} waits for a retry${error && `: ${error}`}`
+  const stopping = skipped.find(({ stopsSegment, token }) => stopsSegment && token < marker)
+  if (stopping !== undefined) return { marker: stopping.token, reason: describe(stopping) }
   const segment = markers.indexOf(marker)
   const { clientId, error } = segments[segment]!
   const state = isPaused ? 'is paused' : `runs on ${clientId || 'no instance'}`
   return {
     marker,
-    reason: `Segment ${segment} is at position ${marker}, and ${state}${error && `: ${error}`}`
+    reason: `Segment ${segment} is at position ${marker}, and ${state}${error && `: ${error}`}`,
+    waiting: waiting && { marker: waiting.token, reason: describe(waiting) }
   }
 }
 

@@ -8,7 +8,15 @@
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { EventWithToken } from "./event.js";
 import { Empty } from "./google/protobuf/empty.js";
-import { EventLink, ExplicitOptions, ParkedEvent, Seek, StreamProgress, Suspect } from "./stream-control.js";
+import {
+  EventLink,
+  ExplicitOptions,
+  NextAttempt,
+  ParkedEvent,
+  Seek,
+  StreamProgress,
+  Suspect,
+} from "./stream-control.js";
 
 export const protobufPackage = "io.axoniq.axonserver.grpc.streams";
 
@@ -62,7 +70,15 @@ export interface Open {
     | string
     | undefined;
   /** Asks for a signal without a type once the client has joined, because it may get no segment. */
-  confirms?: boolean | undefined;
+  confirms?:
+    | boolean
+    | undefined;
+  /** Makes the later events of a parked event's sequence key wait behind it. The stream remembers this. */
+  keepsOrder?:
+    | boolean
+    | undefined;
+  /** Adds the types of the filter to an existing stream, if both filters have the form `payloadType in ["A", "B"]`. */
+  addsTypes?: boolean | undefined;
 }
 
 export interface OpenSegment {
@@ -103,7 +119,11 @@ export interface SegmentError {
     | Suspect
     | undefined;
   /** The failure is the client's own, as when the event is newer than its code. For a while, other clients get the segments, if there are any. */
-  declines?: boolean | undefined;
+  declines?:
+    | boolean
+    | undefined;
+  /** Set if the failure is the fault of that event. */
+  nextAttempt?: NextAttempt | undefined;
 }
 
 export interface SegmentPosition {
@@ -142,6 +162,10 @@ export interface StreamSignal {
   /** Whether the event was parked, and thus arrives out of order. */
   isRetry?:
     | boolean
+    | undefined;
+  /** How often that event has failed so far. */
+  attempts?:
+    | number
     | undefined;
   /** Accompanies each event for a client with a `store_id`. */
   link?: EventLink | undefined;
@@ -472,6 +496,8 @@ function createBaseOpen(): Open {
     explicitOptions: undefined,
     storeId: undefined,
     confirms: undefined,
+    keepsOrder: undefined,
+    addsTypes: undefined,
   };
 }
 
@@ -494,6 +520,12 @@ export const Open: MessageFns<Open> = {
     }
     if (message.confirms !== undefined) {
       writer.uint32(8088).bool(message.confirms);
+    }
+    if (message.keepsOrder !== undefined) {
+      writer.uint32(8096).bool(message.keepsOrder);
+    }
+    if (message.addsTypes !== undefined) {
+      writer.uint32(8104).bool(message.addsTypes);
     }
     return writer;
   },
@@ -557,6 +589,22 @@ export const Open: MessageFns<Open> = {
             }
 
             message.confirms = reader.bool();
+            continue;
+          }
+          case 1012: {
+            if (tag !== 8096) {
+              break;
+            }
+
+            message.keepsOrder = reader.bool();
+            continue;
+          }
+          case 1013: {
+            if (tag !== 8104) {
+              break;
+            }
+
+            message.addsTypes = reader.bool();
             continue;
           }
         }
@@ -938,7 +986,7 @@ export const ResetStreamRequest: MessageFns<ResetStreamRequest> = {
 };
 
 function createBaseSegmentError(): SegmentError {
-  return { segment: 0, error: "", suspect: undefined, declines: undefined };
+  return { segment: 0, error: "", suspect: undefined, declines: undefined, nextAttempt: undefined };
 }
 
 export const SegmentError: MessageFns<SegmentError> = {
@@ -954,6 +1002,9 @@ export const SegmentError: MessageFns<SegmentError> = {
     }
     if (message.declines !== undefined) {
       writer.uint32(8080).bool(message.declines);
+    }
+    if (message.nextAttempt !== undefined) {
+      NextAttempt.encode(message.nextAttempt, writer.uint32(8026).fork()).join();
     }
     return writer;
   },
@@ -1001,6 +1052,14 @@ export const SegmentError: MessageFns<SegmentError> = {
             }
 
             message.declines = reader.bool();
+            continue;
+          }
+          case 1003: {
+            if (tag !== 8026) {
+              break;
+            }
+
+            message.nextAttempt = NextAttempt.decode(reader, reader.uint32());
             continue;
           }
         }
@@ -1282,7 +1341,7 @@ export const StreamRequest: MessageFns<StreamRequest> = {
 };
 
 function createBaseStreamSignal(): StreamSignal {
-  return { segment: 0, type: undefined, isRetry: undefined, link: undefined };
+  return { segment: 0, type: undefined, isRetry: undefined, attempts: undefined, link: undefined };
 }
 
 export const StreamSignal: MessageFns<StreamSignal> = {
@@ -1303,6 +1362,9 @@ export const StreamSignal: MessageFns<StreamSignal> = {
     }
     if (message.isRetry !== undefined) {
       writer.uint32(8008).bool(message.isRetry);
+    }
+    if (message.attempts !== undefined) {
+      writer.uint32(8016).int32(message.attempts);
     }
     if (message.link !== undefined) {
       EventLink.encode(message.link, writer.uint32(8082).fork()).join();
@@ -1361,6 +1423,14 @@ export const StreamSignal: MessageFns<StreamSignal> = {
             }
 
             message.isRetry = reader.bool();
+            continue;
+          }
+          case 1002: {
+            if (tag !== 8016) {
+              break;
+            }
+
+            message.attempts = reader.int32();
             continue;
           }
           case 1010: {

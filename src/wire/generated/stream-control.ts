@@ -15,6 +15,8 @@ export const protobufFileName = "stream-control.proto";
 
 export interface GetProgressRequest {
   streamId: string;
+  /** If set, an event counts as waiting only if it was stored together with the event before this marker. */
+  marker?: number | undefined;
 }
 
 export interface GetProgressResponse {
@@ -23,11 +25,18 @@ export interface GetProgressResponse {
   isPaused: boolean;
   /** The parked events, and those that were discarded most recently. */
   skipped: SkippedEvent[];
+  /** Whether all nodes support `NextAttempt`, `keeps_order` and `adds_types`. */
+  schedulesRetries: boolean;
 }
 
 export interface SkippedEvent {
   token: number;
   isDiscarded: boolean;
+  /** Whether it will be delivered again without an operator's help. */
+  isWaiting: boolean;
+  stopsSegment: boolean;
+  /** Its error, or that of the event that it waits behind. */
+  error: string;
 }
 
 export interface SegmentMarker {
@@ -69,7 +78,7 @@ export interface ChangeStreamRequest {
     /** The token of a parked event, or -1 for all of them. */
     { $case: "retry"; value: number }
     | //
-    /** The token of a parked event, or -1 for all of them. */
+    /** The token of a parked event, or -1 for all that need an operator. Those that are waiting then stay. */
     { $case: "discard"; value: number }
     | { $case: "paused"; value: boolean }
     | { $case: "split"; value: SplitStream }
@@ -104,6 +113,16 @@ export interface Suspect {
   attempts: number;
 }
 
+/** Asks the server to park a failed event and to revoke the lease. See docs/adr/0077-retries-and-processes.md. */
+export interface NextAttempt {
+  /** When to deliver it again, up to seven days from now. Without this, it stays parked until an operator retries it. */
+  afterMs?:
+    | number
+    | undefined;
+  /** Whether all later events of the segment wait for it, and not only those of its sequence key. */
+  stopsSegment: boolean;
+}
+
 export interface ParkedEvent {
   token: number;
   type: string;
@@ -112,7 +131,17 @@ export interface ParkedEvent {
   attempts: number;
   error: string;
   parkedAtMs: number;
+  /** Whether it is delivered again, as soon as `retry_at_ms` and `behind` allow. */
   isRetrying: boolean;
+  retryAtMs?:
+    | number
+    | undefined;
+  /** The token of the first parked event of its sequence key, if that is another one. */
+  behind?:
+    | number
+    | undefined;
+  /** Whether its segment delivers no later event until it has been handled or discarded. */
+  stopsSegment?: boolean | undefined;
 }
 
 /** Unknown times are absent. */
@@ -142,13 +171,16 @@ export interface ExplicitOptions {
 }
 
 function createBaseGetProgressRequest(): GetProgressRequest {
-  return { streamId: "" };
+  return { streamId: "", marker: undefined };
 }
 
 export const GetProgressRequest: MessageFns<GetProgressRequest> = {
   encode(message: GetProgressRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.streamId !== "") {
       writer.uint32(10).string(message.streamId);
+    }
+    if (message.marker !== undefined) {
+      writer.uint32(16).int64(message.marker);
     }
     return writer;
   },
@@ -174,6 +206,14 @@ export const GetProgressRequest: MessageFns<GetProgressRequest> = {
             message.streamId = reader.string();
             continue;
           }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.marker = longToNumber(reader.int64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
           throw new globalThis.Error("unexpected tag");
@@ -191,7 +231,7 @@ export const GetProgressRequest: MessageFns<GetProgressRequest> = {
 };
 
 function createBaseGetProgressResponse(): GetProgressResponse {
-  return { context: "", segments: [], isPaused: false, skipped: [] };
+  return { context: "", segments: [], isPaused: false, skipped: [], schedulesRetries: false };
 }
 
 export const GetProgressResponse: MessageFns<GetProgressResponse> = {
@@ -207,6 +247,9 @@ export const GetProgressResponse: MessageFns<GetProgressResponse> = {
     }
     for (const v of message.skipped) {
       SkippedEvent.encode(v!, writer.uint32(34).fork()).join();
+    }
+    if (message.schedulesRetries !== false) {
+      writer.uint32(40).bool(message.schedulesRetries);
     }
     return writer;
   },
@@ -256,6 +299,14 @@ export const GetProgressResponse: MessageFns<GetProgressResponse> = {
             message.skipped.push(SkippedEvent.decode(reader, reader.uint32()));
             continue;
           }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.schedulesRetries = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
           throw new globalThis.Error("unexpected tag");
@@ -273,7 +324,7 @@ export const GetProgressResponse: MessageFns<GetProgressResponse> = {
 };
 
 function createBaseSkippedEvent(): SkippedEvent {
-  return { token: 0, isDiscarded: false };
+  return { token: 0, isDiscarded: false, isWaiting: false, stopsSegment: false, error: "" };
 }
 
 export const SkippedEvent: MessageFns<SkippedEvent> = {
@@ -283,6 +334,15 @@ export const SkippedEvent: MessageFns<SkippedEvent> = {
     }
     if (message.isDiscarded !== false) {
       writer.uint32(16).bool(message.isDiscarded);
+    }
+    if (message.isWaiting !== false) {
+      writer.uint32(24).bool(message.isWaiting);
+    }
+    if (message.stopsSegment !== false) {
+      writer.uint32(32).bool(message.stopsSegment);
+    }
+    if (message.error !== "") {
+      writer.uint32(42).string(message.error);
     }
     return writer;
   },
@@ -314,6 +374,30 @@ export const SkippedEvent: MessageFns<SkippedEvent> = {
             }
 
             message.isDiscarded = reader.bool();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.isWaiting = reader.bool();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.stopsSegment = reader.bool();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.error = reader.string();
             continue;
           }
         }
@@ -924,8 +1008,80 @@ export const Suspect: MessageFns<Suspect> = {
   },
 };
 
+function createBaseNextAttempt(): NextAttempt {
+  return { afterMs: undefined, stopsSegment: false };
+}
+
+export const NextAttempt: MessageFns<NextAttempt> = {
+  encode(message: NextAttempt, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.afterMs !== undefined) {
+      writer.uint32(8).int64(message.afterMs);
+    }
+    if (message.stopsSegment !== false) {
+      writer.uint32(16).bool(message.stopsSegment);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): NextAttempt {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseNextAttempt();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.afterMs = longToNumber(reader.int64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.stopsSegment = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag >>> 3 === 0) {
+          throw new globalThis.Error("unexpected tag");
+        }
+        reader.skip(tag & 7);
+      }
+      if (reader.pos !== end) {
+        throw new globalThis.Error("a field extends past the end of its message");
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
 function createBaseParkedEvent(): ParkedEvent {
-  return { token: 0, type: "", id: "", segment: 0, attempts: 0, error: "", parkedAtMs: 0, isRetrying: false };
+  return {
+    token: 0,
+    type: "",
+    id: "",
+    segment: 0,
+    attempts: 0,
+    error: "",
+    parkedAtMs: 0,
+    isRetrying: false,
+    retryAtMs: undefined,
+    behind: undefined,
+    stopsSegment: undefined,
+  };
 }
 
 export const ParkedEvent: MessageFns<ParkedEvent> = {
@@ -953,6 +1109,15 @@ export const ParkedEvent: MessageFns<ParkedEvent> = {
     }
     if (message.isRetrying !== false) {
       writer.uint32(64).bool(message.isRetrying);
+    }
+    if (message.retryAtMs !== undefined) {
+      writer.uint32(72).int64(message.retryAtMs);
+    }
+    if (message.behind !== undefined) {
+      writer.uint32(80).int64(message.behind);
+    }
+    if (message.stopsSegment !== undefined) {
+      writer.uint32(88).bool(message.stopsSegment);
     }
     return writer;
   },
@@ -1032,6 +1197,30 @@ export const ParkedEvent: MessageFns<ParkedEvent> = {
             }
 
             message.isRetrying = reader.bool();
+            continue;
+          }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.retryAtMs = longToNumber(reader.int64());
+            continue;
+          }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.behind = longToNumber(reader.int64());
+            continue;
+          }
+          case 11: {
+            if (tag !== 88) {
+              break;
+            }
+
+            message.stopsSegment = reader.bool();
             continue;
           }
         }

@@ -54,7 +54,7 @@ t.test('each event is applied once, whatever is delivered, and in order unless i
           const marker = range(EVENTS).find(at => at >= from && hashes[at]! % count === segment) ?? EVENTS
           return { idleFrom: from, marker, clientId: '', error: '' }
         })
-        const progress = { context: '', isPaused: false, segments, skipped: [] }
+        const progress = { context: '', isPaused: false, segments, skipped: [], schedulesRetries: true }
         addProgress(checkpoint, progress, '')
         const reached = Math.min(...range(count).map(segment => startOf(checkpoint, segment, progress)))
         assert(range(reached).every(at => applied.includes(at)))
@@ -65,6 +65,7 @@ t.test('each event is applied once, whatever is delivered, and in order unless i
         const from = startOf(checkpoint, segment, {
           context: '',
           isPaused: false,
+          schedulesRetries: true,
           segments,
           skipped: []
         })

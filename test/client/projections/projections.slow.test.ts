@@ -211,15 +211,18 @@ await t.test('resizing, resetting and deleting the stream change nothing', needs
     ['delete']
   ]
   for (const [round, [command, ...args]] of commands.entries()) {
-    // One segment is stuck, so that the positions differ.
+    // One key is stuck, so that events are waiting.
     broken = 30 * round + 3
     const position = (await append(30)) - 27
     const error = `${name}-v1 failed on .* at position ${position}: Bug`
     await until('it has failed', async () =>
-      (await progress()).segments.some(segment => segment.error.match(error))
+      (await progress()).skipped.some(event => event.error.match(error))
     )
     if (round === 0)
-      await t.rejects(running.reached(undefined, { timeout: '2s' }), new RegExp(`Segment . .*${error}`))
+      await t.rejects(
+        running.reached(undefined, { timeout: '2s' }),
+        new RegExp(`waits for a retry: ${error}`)
+      )
     await operate(command!, ...args)
     broken = -1
     await running.reached()
@@ -263,7 +266,7 @@ await t.test('a retry does not make a rebuild pass over the events before it', n
   await operate('retry')
   const db = openSqlite()
   await (await events.start(define(db))).reached()
-  t.strictSame(await applied(db), range(5))
+  t.strictSame(await applied(db), [0, 1, 2, 4, 3])
 })
 
 await t.test('a definition that the server has refused can be corrected', needsSqlite, async t => {

@@ -8,7 +8,7 @@ import {
   streamFeature
 } from '../../../src/eventstore/index.js'
 import { unlimitedReservation } from '../../../src/kernel/index.js'
-import type { InitializationProperties } from '../../../src/wire/generated/persistent-streams.js'
+import type { InitializationProperties, Open } from '../../../src/wire/generated/persistent-streams.js'
 import { Caller } from '../../peers/caller.js'
 import { StreamClient, streamProperties } from '../../support/stream-client.js'
 import { event } from '../store-fixture.js'
@@ -76,8 +76,12 @@ export class StreamFixture {
     await runPendingWork()
   }
 
-  async connect({ id = 's', permits = 10_000 } = {}): Promise<StreamClient & { call: Caller }> {
-    const client = connectTo(this.member.store, id, { permits })
+  async connect({
+    id = 's',
+    permits = 10_000,
+    open = {} as Partial<Open>
+  } = {}): Promise<StreamClient & { call: Caller }> {
+    const client = connectTo(this.member.store, id, { permits, open })
     await runPendingWork()
     return client
   }
@@ -86,7 +90,7 @@ export class StreamFixture {
 export function connectTo(
   store: ContextStore,
   id: string,
-  { permits = 10_000, memory = unlimitedReservation() } = {}
+  { permits = 10_000, memory = unlimitedReservation(), open = {} as Partial<Open> } = {}
 ): StreamClient & { call: Caller } {
   const call = new Caller('', opened => new OpenStreamCall(opened, store))
   const client = Object.assign(new StreamClient(request => call.send(request)), { call, permits })
@@ -95,6 +99,6 @@ export function connectTo(
     client.receive(signal)
     return call.isReading
   }
-  client.open(id)
+  client.open(id, undefined, open)
   return client
 }

@@ -1,5 +1,5 @@
 import type { StreamStatus } from '../../../wire/generated/persistent-streams.js'
-import type { Suspect } from '../../../wire/generated/stream-control.js'
+import type { ParkedEvent, Suspect } from '../../../wire/generated/stream-control.js'
 import { autoWidthTable, timeColumns } from './table.js'
 
 /** Returns the number of events that the slowest segment has not passed. Axon Server reports no `progress`. */
@@ -46,19 +46,26 @@ export function streamDetails(stream: StreamStatus, head: number | undefined): s
       each.error
     ])
   ])
-  const parked = stream.parked.map(({ token, type, id, attempts, parkedAtMs, isRetrying, error }) => [
-    token,
-    type,
-    id,
-    new Date(parkedAtMs).toISOString(),
-    attempts || '?',
-    isRetrying ? '(retrying)' : error
+  const parked = stream.parked.map(event => [
+    event.token,
+    event.type,
+    event.id,
+    new Date(event.parkedAtMs).toISOString(),
+    event.attempts || (event.behind === undefined ? '?' : 0),
+    nextAttemptOf(event),
+    event.error
   ])
   return (
     segments +
     stuckTable([stream]) +
-    section(['Parked', 'Type', 'Event ID', 'Since', 'Attempts', 'Error'], parked)
+    section(['Parked', 'Type', 'Event ID', 'Since', 'Attempts', 'Retry', 'Error'], parked)
   )
+}
+
+function nextAttemptOf({ isRetrying, behind, retryAtMs }: ParkedEvent): string {
+  if (!isRetrying) return 'by hand'
+  if (behind !== undefined) return `after ${behind}`
+  return retryAtMs === undefined ? 'now' : new Date(retryAtMs).toISOString()
 }
 
 function stuckTable(found: readonly StreamStatus[]): string {
@@ -76,9 +83,10 @@ function section(headings: readonly string[], rows: readonly unknown[][]): strin
   return rows.length === 0 ? '' : `\n${autoWidthTable([headings, ...rows])}`
 }
 
-function stateOf({ segments, progress }: StreamStatus): string {
+function stateOf({ segments, progress, parked }: StreamStatus): string {
   if (progress?.isPaused) return 'paused'
   if (segments.some(({ error }) => error !== '')) return 'failing'
+  if (parked.some(({ retryAtMs, stopsSegment }) => retryAtMs !== undefined || stopsSegment)) return 'failing'
   if (segments.every(({ clientId }) => clientId === '')) return 'no client'
   return progress?.isStalled ? 'stalled' : 'running'
 }

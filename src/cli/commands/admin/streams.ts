@@ -158,8 +158,13 @@ function parsePosition(to: string) {
 }
 
 function skip(args: ParsedArguments, wanted: number | undefined): Change {
-  return async (client, { streamId, segments }) => {
-    const stuck = segments.filter(({ suspect }) => suspect && suspect.token === (wanted ?? suspect.token))
+  return async (client, { streamId, segments, parked }) => {
+    const waiting = parked
+      .filter(({ retryAtMs }) => retryAtMs !== undefined)
+      .map(event => ({ segment: event.segment, suspect: { ...event, isIsolated: true } }))
+    const stuck = [...segments, ...waiting].filter(
+      ({ suspect }) => suspect && suspect.token === (wanted ?? suspect.token)
+    )
     if (stuck.length === 0)
       throw new Error(
         `${streamId} is not known to be stuck at ${wanted === undefined ? 'any event' : `event ${wanted}`}; see "myelin streams list ${streamId} -c ${args.nonEmpty('context', 'default')}"`
@@ -202,6 +207,10 @@ function assign(args: ParsedArguments): Change {
 function changeParked(action: 'retry' | 'discard', args: ParsedArguments, token: number | undefined): Change {
   return async (client, { streamId, parked }) => {
     if (parked.length === 0) throw new Error(`${streamId} has no parked events`)
+    const isWaiting = ({ retryAtMs, behind }: StreamStatus['parked'][number]) =>
+      (retryAtMs ?? behind) !== undefined
+    if (action === 'discard' && token === undefined && parked.every(isWaiting))
+      throw new Error(`all parked events of ${streamId} are waiting for a retry. Choose one with --event`)
     const events = `${token === undefined ? 'all parked events' : `event ${token}`} of ${streamId}`
     if (action === 'discard') await confirmName(args, streamId, `This gives up on handling ${events}.`)
     await control(client, streamId, { $case: action, value: token ?? -1 })

@@ -4,7 +4,7 @@ import type { ApiServices, LeaderTask } from '../../core/feature.js'
 import { redactToken } from './schedule-entries.js'
 import type { ScheduleStore } from './schedule-store.js'
 
-/** The time that scheduled events follow. Only `myelin/testing` provides one; a node otherwise uses its `Clock`. */
+/** The time that scheduled events and the retries of streams follow. Only `myelin/testing` provides one; a node otherwise uses its `Clock`. */
 export type ScheduleClock = Pick<Clock, 'now'>
 export const ScheduleClock = token<ScheduleClock>('eventstore/ScheduleClock@1')
 

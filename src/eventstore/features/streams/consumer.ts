@@ -1,8 +1,10 @@
 import type { Clock, Reservation, Timer } from '../../../kernel/index.js'
+import type { NextAttempt } from '../../../wire/generated/stream-control.js'
 import type { MessageBatch } from '../../../wire/grpc/index.js'
 import type { Lease, LeaseHolder } from './lease.js'
 import type { ProgressWriter } from './progress-writer.js'
 import { ERASED_TEXT, PARKED_ERROR_BYTES_MAX, retainedText } from './retained-text.js'
+import type { RetryScheduler } from './retry-scheduler.js'
 import type { RetryOutcome } from './stream-record.js'
 import type { Suspect } from './stream-summary.js'
 
@@ -12,6 +14,8 @@ export interface ConsumerSink {
   readonly caller: string
   /** Identifies the database in which the client keeps its positions, if it does (ADR 65). */
   readonly storeId?: string | undefined
+  /** The filter that the client has asked for. */
+  readonly filter?: string | undefined
   /** The memory of the client's call. */
   readonly memory?: Reservation
   /** Sends one encoded `StreamSignal`, or a batch of them. Returns false to apply backpressure: further events must wait for `resume`. */
@@ -28,6 +32,7 @@ interface JoinedStream {
   readonly clock: Clock
   readonly leases: ReadonlyMap<number, Lease>
   readonly progress: Pick<ProgressWriter, 'report' | 'reportSeek' | 'reportStall' | 'flush'>
+  readonly retries: Pick<RetryScheduler, 'parkFailed'>
   wake(): void
   advanced(): void
   reconcile(): void
@@ -81,12 +86,17 @@ export class Consumer implements LeaseHolder {
     return this.sink.storeId
   }
 
+  get filter(): string | undefined {
+    return this.sink.filter
+  }
+
   /** Starts a segment after a position. A second seek means that the first was meant for an earlier lease, so the segment starts over. */
   seek(segment: number, position: number): void {
     const lease = this.#leaseOf(segment)
     if (lease?.awaitsSeek) {
       lease.seek(position)
       this.delivery.progress.reportSeek(lease)
+      this.delivery.reconcile()
       this.delivery.wake()
     } else if (lease !== undefined) this.delivery.revoke(lease)
   }
@@ -115,19 +125,21 @@ export class Consumer implements LeaseHolder {
   }
 
   /** An empty `error` clears the previous one or, with a `suspect`, means that the batch is taking long. */
-  reportError(segment: number, error: string, suspect?: Suspect): void {
+  reportError(segment: number, error: string, suspect?: Suspect, next?: NextAttempt): void {
     const lease = this.#leaseOf(segment)
     if (lease === undefined) return
     const { progress } = this.delivery
     if (suspect !== undefined) lease.nameSuspect(suspect, error !== '')
     if (lease.isRetrying && error !== '') {
       lease.retry!.error ??= retainedText(error, PARKED_ERROR_BYTES_MAX)
+      lease.retry!.next ??= next
       this.delivery.revoke(lease)
     } else if (error !== '' && lease.acknowledgedToken < lease.sentBeforeErasureToken) {
       // The text may quote erased content. The next lease delivers the event as it is now.
       progress.reportStall(lease, ERASED_TEXT)
       this.delivery.revoke(lease)
     } else if (error === '' && suspect === undefined) progress.report(lease, lease.reportedToken, '')
+    else if (error !== '' && next !== undefined) void this.#park(lease, error, next)
     else progress.reportStall(lease, error || undefined)
   }
 
@@ -140,6 +152,16 @@ export class Consumer implements LeaseHolder {
       this.declineTimer = undefined
       this.delivery.reconcile()
     })
+  }
+
+  async #park(lease: Lease, error: string, next: NextAttempt): Promise<void> {
+    if (lease.isParking) return
+    const token = lease.suspect?.token
+    lease.isParking = true
+    const isParked = await this.delivery.retries.parkFailed(lease, error, next).catch(() => false)
+    lease.isParking = isParked
+    if (!isParked && this.#leaseOf(lease.segment) === lease && lease.suspect?.token === token)
+      this.reportError(lease.segment, error)
   }
 
   /** Resumes delivery after backpressure has cleared. */

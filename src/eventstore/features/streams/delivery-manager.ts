@@ -1,12 +1,15 @@
 import type { ApiServices, LeaderTask } from '../../core/feature.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import type { Consumer, ConsumerSink } from './consumer.js'
+import { roomFor } from './parked-events.js'
 import type { TagChangeLog } from './retagged-events.js'
+import { RetryQueue } from './retry-queue.js'
 import { StreamDelivery, type StreamDeliveryDeps } from './stream-delivery.js'
 import { streamsNoLongerServedError, unknownStreamError } from './stream-errors.js'
 import type { StreamOptions } from './stream-options.js'
 import type { StreamRecord } from './stream-record.js'
 import type { StreamChange, StreamState } from './stream-state.js'
+import type { ParkedEvent } from './stream-summary.js'
 
 /**
  * Tracks which of a context's streams have clients. This state is not replicated. When the node loses leadership, the state is discarded
@@ -70,7 +73,7 @@ export class DeliveryManager implements StreamDeliveryDeps {
   }
 
   /**
-   * Returns for each selected stream the position after the events that all its segments have handled, and the ids of its clients. The
+   * Returns for each selected stream the position after the events that all its segments have handled or given up on, and the ids of its clients. The
    * position of a projection with a database is -1 unless its present clients have stated it, because they may have another database.
    */
   positions(isSelected: (id: string) => boolean) {
@@ -80,9 +83,33 @@ export class DeliveryManager implements StreamDeliveryDeps {
         const delivery = this.get(record.id)
         const hasDatabase = record.definition.isProjection === true
         const tokens = hasDatabase ? delivery?.statedPositions(record) : this.positionsOf(record)
-        const position = tokens === undefined ? -1 : Math.min(...tokens) + 1
+        const parked = this.parkedOf(record)
+        const queue = new RetryQueue({ ...record, parked })
+        const waiting = parked.find(event => queue.isWaiting(event))?.token ?? Number.POSITIVE_INFINITY
+        const position = tokens === undefined ? -1 : Math.min(Math.min(...tokens) + 1, waiting)
         return { id: record.id, position, hasDatabase, clientIds: delivery?.clientIds ?? [] }
       })
+  }
+
+  /** Returns a stream's parked events, including the changes that are not stored yet. */
+  parkedOf(record: StreamRecord): readonly ParkedEvent[] {
+    return this.get(record.id)?.retries.parked ?? record.parked ?? []
+  }
+
+  roomOf(id: string): number {
+    const { records } = this.state.current
+    const { owner } = records.get(id)?.definition ?? {}
+    const counts = { stream: 0, owner: 0, context: 0 }
+    for (const record of records.values()) {
+      const { length } = this.parkedOf(record)
+      counts.context += length
+      if (record.id === id) counts.stream = length
+      if (record.definition.owner === owner) counts.owner += length
+    }
+    return roomFor(
+      { ...counts, owner: owner === undefined ? undefined : counts.owner },
+      this.options.parkedMax
+    )
   }
 
   forget(id: string): void {

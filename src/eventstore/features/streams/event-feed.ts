@@ -9,7 +9,8 @@ import { type EventSignal, encodeEventSignals } from './event-signals.js'
 import { BATCH_BYTES, BATCH_BYTES_MAX, BATCH_EVENTS_MAX, FeedReader } from './feed-reader.js'
 import type { Lease, LeaseHolder } from './lease.js'
 import { RetaggedEvents, type TagChangeLog } from './retagged-events.js'
-import { DELETED_TEXT } from './retained-text.js'
+import { DELETED_TEXT, labelOf } from './retained-text.js'
+import type { RetryScheduler } from './retry-scheduler.js'
 import { invalidRequestError } from './stream-errors.js'
 import type { StreamOptions } from './stream-options.js'
 import { classifyRedelivery, type RetryOutcome, type StreamRecord } from './stream-record.js'
@@ -25,8 +26,6 @@ export interface EventFeedDeps {
 const ROUNDS_PER_ROTATION = 4
 /** The events that tell applications to delete their copies of personal data. They have no sequence key. */
 const NOTICE_TYPES = ['myelin.Erased', 'myelin.Shredded']
-/** Protobuf merges concatenated messages, so appending this to an encoded signal sets `isRetry`. */
-const IS_RETRY = encodeMessage(StreamSignal, { segment: 0, type: undefined, isRetry: true })
 
 /**
  * Sends the events of one generation of a stream. Each round reads one batch, and serves all segments whose position is within that batch.
@@ -50,7 +49,9 @@ export class EventFeed {
     private readonly deps: EventFeedDeps,
     private readonly delivery: {
       readonly leases: ReadonlyMap<number, Lease>
+      readonly retries: RetryScheduler
       advanced(): void
+      reconcile(): void
       livePositions(record: StreamRecord): number[]
       endRetry(lease: Lease, outcome: RetryOutcome): void
     },
@@ -114,8 +115,10 @@ export class EventFeed {
     const lastToken = this.deps.store.lastToken()
     const noticeTokenMax = this.#noticeTokenMax()
     const blockedFrom = this.#retaggingLimit('blockedFrom')
-    const hasEvents = ({ nextToken, noticeToken }: Lease) =>
-      nextToken < blockedFrom && nextToken <= (nextToken === noticeToken ? noticeTokenMax : lastToken)
+    const hasEvents = ({ nextToken, noticeToken, stoppedAt }: Lease) =>
+      !stoppedAt &&
+      nextToken < blockedFrom &&
+      nextToken <= (nextToken === noticeToken ? noticeTokenMax : lastToken)
     const due = [...this.delivery.leases.values()].filter(
       lease => lease.canReceive && (lease.retry !== undefined || hasEvents(lease))
     )
@@ -207,12 +210,14 @@ export class EventFeed {
     const segment = hash < 0 ? lease.segment : hash % this.record.positions.length
     if (event === undefined || token !== lease.retry!.token)
       this.delivery.endRetry(lease, { kind: 'failed', error: DELETED_TEXT })
-    else if (segment !== lease.segment) this.delivery.endRetry(lease, { kind: 'moved', segment })
+    else if (segment !== lease.segment)
+      this.delivery.endRetry(lease, { kind: 'moved', segment, keyHash: hash })
     else if (lease.consumer.hasCapacityFor(event.length)) {
       lease.retry!.sentAtMs = clock.monotonicMs()
       lease.permits--
-      const link = this.#encodeLink(lease, hash, false)
-      const suffix = link === undefined ? IS_RETRY : Buffer.concat([link, IS_RETRY])
+      const { attempts } = lease.retry!
+      const link = this.#linkOf(lease, hash, false)
+      const suffix = encodeSuffix({ isRetry: true, attempts, link })
       const signal = { event: asClassicEvent(event, token), segment, token, isReplay: false, suffix }
       lease.consumer.send(encodeEventSignals([signal]))
       tail.scheduler.sent(event.length)
@@ -220,10 +225,9 @@ export class EventFeed {
   }
 
   /** Returns the `EventLink` for the next signal of a lease, if its client has a store. */
-  #encodeLink(lease: Lease, hash: number, isSkipped: boolean): Buffer | undefined {
+  #linkOf(lease: Lease, hash: number, isSkipped: boolean): StreamSignal['link'] {
     if (lease.committedToken === undefined) return undefined
-    const link = { idleFrom: lease.sentToken + 1, hash, segments: this.record.positions.length, isSkipped }
-    return encodeMessage(StreamSignal, { segment: 0, type: undefined, link })
+    return { idleFrom: lease.sentToken + 1, hash, segments: this.record.positions.length, isSkipped }
   }
 
   /** Defers a send. Many streams may have read the same large event, and they must not all send it in the same event loop tick. */
@@ -262,9 +266,15 @@ export class EventFeed {
       const lease = this.delivery.leases.get(segment)
       return lease?.canReceive && !lease.retry && lease.nextToken >= firstToken ? lease : undefined
     })
-    const { parked = [], discarded } = this.deps.state.current.records.get(this.record.id) ?? {}
-    const skipped = new Set(discarded)
-    for (const { token, isRetrying } of parked) if (!isRetrying) skipped.add(token)
+    const { retries } = this.delivery
+    const { queue } = retries
+    let room: number | undefined
+    const takeRoom = () => {
+      room ??= retries.room
+      return room-- > 0
+    }
+    const discarded = new Set(this.deps.state.current.records.get(this.record.id)?.discarded)
+    for (const lease of receivers) if (lease !== undefined) lease.hasRead = true
     const noticeTokenMax = this.#noticeTokenMax()
     const count = Math.max(0, Math.min(hashes.length, this.#retaggingLimit('clearBefore') - firstToken))
     const batches = new Map<LeaseHolder, EventSignal[]>()
@@ -276,9 +286,18 @@ export class EventFeed {
       const treatment = classifyRedelivery(earlier, token, hashes[i]!)
       // Only a store knows what it has applied.
       if (treatment === 'skip' && lease.committedToken === undefined) return
+      const keyHash = hashes[i]!
+      const queued = queue.size === 0 ? 'send' : queue.treatmentOf(token, keyHash, segment, takeRoom)
+      if (queued === 'stop') lease.stoppedAt = { token, keyHash }
+      if (queued === 'park')
+        retries.parkBehind(lease, labelOf(asClassicEvent(events[i]!, token), token), keyHash)
+      const isQueued = queued === 'park' || queued === 'pass'
+      // A store has to record the events that it skips.
+      if (isQueued && lease.committedToken === undefined) return
       const isEarlyNotice = token > noticeTokenMax && isNotice(asClassicEvent(events[i]!, token))
       if (isEarlyNotice) lease.noticeToken = token
       if (
+        queued === 'stop' ||
         isEarlyNotice ||
         !lease.isWindowOpen ||
         sentBytes > BATCH_BYTES_MAX ||
@@ -289,7 +308,9 @@ export class EventFeed {
         return
       }
       const event = asClassicEvent(events[i]!, token)
-      const suffix = this.#encodeLink(lease, hashes[i]!, skipped.has(token))
+      const isSkipped = isQueued || discarded.has(token) || queue.get(token)?.isRetrying === false
+      const link = this.#linkOf(lease, keyHash, isSkipped)
+      const suffix = link && encodeSuffix({ link })
       lease.recordSent(token, event)
       const signals = batches.get(lease.consumer) ?? []
       if (signals.length === 0) batches.set(lease.consumer, signals)
@@ -310,7 +331,14 @@ export class EventFeed {
       if (lease !== undefined) lease.nextToken = Math.max(lease.nextToken, firstToken + count)
     this.deps.store.options.tail.scheduler.sent(sentBytes)
     this.delivery.advanced()
+    // A retry may have been waiting for this batch.
+    if (queue.size > 0) this.delivery.reconcile()
   }
+}
+
+/** Protobuf merges concatenated messages, so appending the result to an encoded signal sets these fields. */
+function encodeSuffix(fields: Pick<StreamSignal, 'isRetry' | 'attempts' | 'link'>): Buffer {
+  return encodeMessage(StreamSignal, { segment: 0, type: undefined, ...fields })
 }
 
 function isNotice(event: Buffer): boolean {

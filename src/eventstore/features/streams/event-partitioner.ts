@@ -5,6 +5,7 @@ import {
   type AggregateKey,
   FieldReader,
   readAggregateKey,
+  readPayloadType,
   taggedAggregateKeys,
   typedMapLookup
 } from '../../../wire/index.js'
@@ -19,6 +20,7 @@ import type {
   SelectionResult
 } from './stream-options.js'
 import type { StreamDefinition } from './stream-record.js'
+import { typesOf } from './type-filter.js'
 
 /** Sentinel hash for an event that the filter excludes. */
 export const NO_SEGMENT = -1
@@ -39,7 +41,9 @@ export class EventPartitioner {
   onUndecided: ((token: number) => void) | undefined
   readonly #policy: SequencingPolicy
   readonly #selection: Selection
-  /** Undefined if the stream has neither a filter nor payload paths. */
+  /** Set if the filter only lists types. */
+  readonly #types: ReadonlySet<string> | undefined
+  /** Undefined unless the stream has another kind of filter, or payload paths. */
   readonly #selector: EventSelector | undefined
   /** Caches recent results. Segments often read the same events shortly after each other, and need not evaluate them again. */
   readonly #cache: { readonly firstToken: number; readonly hashes: readonly number[] }[] = []
@@ -51,10 +55,11 @@ export class EventPartitioner {
   constructor({ policy, parameters, filter }: StreamDefinition, selector: EventSelector | undefined) {
     this.#policy = createSequencingPolicy(policy, parameters)
     this.#selection = { filter, paths: this.#policy.paths }
-    if (filter.trim() === '' && this.#policy.paths.length === 0) return
+    this.#types = typesOf(filter)
+    if ((filter.trim() === '' || this.#types !== undefined) && this.#policy.paths.length === 0) return
     if (selector === undefined)
       throw invalidRequestError(
-        'Filters and PropertySequencingPolicy require the "search" plugin. Add it to myelin.plugins on every node'
+        'PropertySequencingPolicy, and filters other than a list of types, require the "search" plugin. Add it to myelin.plugins on every node'
       )
     this.#selector = selector
   }
@@ -140,8 +145,29 @@ export class EventPartitioner {
       this.onUndecided?.(token)
       if (this.#policy.paths.length > 0) return ALL_SEGMENTS
     }
-    return this.#policy.hashOf(asClassicEvent(stored, token), token, stored)
+    const event = asClassicEvent(stored, token)
+    if (this.#types?.has(readPayloadType(event).toString()) === false) return NO_SEGMENT
+    return this.#policy.hashOf(event, token, stored)
   }
+}
+
+/** Returns the hash of one event's sequence key, or undefined if the event is gone or has no key. `read` returns the events from there on. */
+export async function readKeyHash(
+  definition: StreamDefinition,
+  selector: EventSelector | undefined,
+  token: number,
+  read: () => Promise<EventRun>,
+  requester: Requester
+): Promise<number | undefined> {
+  const partitioner = new EventPartitioner({ ...definition, filter: '' }, selector)
+  // It is used once, and needs no cache.
+  partitioner.close()
+  const readOne = async () => {
+    const run = await read()
+    return { ...run, events: run.events.slice(0, 1) }
+  }
+  const { run, hashes } = await partitioner.hashEvents(token, readOne, requester)
+  return run.firstToken === token && hashes[0]! >= 0 ? hashes[0] : undefined
 }
 
 function cachedBytesOf(hashes: readonly number[]): number {

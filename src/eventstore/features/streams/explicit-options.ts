@@ -29,7 +29,7 @@ export function checkExplicitOptions(
     )
   if (explicit.filter && filter !== definition.filter)
     throw invalidRequestError(
-      `The persistent stream ${quoteTruncated(record.id)} already exists with another filter or other event types, which cannot change. Subscribe under a new name`
+      `The persistent stream ${quoteTruncated(record.id)} already exists with another filter, which cannot change. Subscribe under a new name`
     )
   if (explicit.policy && !known.has(policyOption(sequencingPolicy?.policyName, sequencingPolicy?.parameter)))
     throw refuse('policy', 'another sequencing policy', 'subscribe under a new name')

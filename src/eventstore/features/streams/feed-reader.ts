@@ -6,7 +6,7 @@ import type { LiveState } from '../../core/state/replaceable-state.js'
 import type { Lease } from './lease.js'
 import type { StreamState } from './stream-state.js'
 
-interface FeedReaderDeps {
+export interface FeedReaderDeps {
   readonly store: Pick<ApiServices, 'lastToken' | 'contentGeneration'>
   readonly state: LiveState<StreamState>
 }

@@ -1,4 +1,5 @@
 import type { Reservation, Timer } from '../../../kernel/index.js'
+import type { NextAttempt } from '../../../wire/generated/stream-control.js'
 import type { MessageBatch } from '../../../wire/grpc/index.js'
 import { labelOf, retainedLabel } from './retained-text.js'
 import type { EventLabel, Suspect } from './stream-summary.js'
@@ -45,7 +46,21 @@ export class Lease {
   /** While set, events are sent one at a time. That ends with an acknowledgement at or after this token, or this monotonic time. */
   isolation: { readonly untilToken: number; readonly untilMs: number } | undefined
   /** The parked event that is being retried. It is sent alone, because acknowledgements are cumulative. `sentAtMs` is monotonic. */
-  retry: { readonly token: number; sentAtMs?: number; error?: string } | undefined
+  retry:
+    | {
+        readonly token: number
+        readonly attempts: number
+        sentAtMs?: number
+        error?: string
+        next?: NextAttempt | undefined
+      }
+    | undefined
+  /** The event before which the segment has stopped, because of a parked event; see `RetryQueue.treatmentOf`. */
+  stoppedAt: { readonly token: number; readonly keyHash: number } | undefined
+  /** Whether a batch of new events has been read for it. */
+  hasRead = false
+  /** Whether its suspect is being parked, or has been. */
+  isParking = false
   /** The latest suspect that the client has named, or that the stream has recorded. */
   knownSuspect: Suspect | undefined
   /** The latest event that was sent while no other was unacknowledged. A label for every event in flight would take unbounded memory. */

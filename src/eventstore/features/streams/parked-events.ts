@@ -2,7 +2,8 @@ import { shareOf } from '../../../kernel/index.js'
 import type { ServerError } from '../../../wire/index.js'
 import { PARKED_ERROR_BYTES_MAX, retainedText } from './retained-text.js'
 import { invalidRequestError, quoteTruncated } from './stream-errors.js'
-import { type StreamRecord, withProgress } from './stream-record.js'
+import { rescheduled, type StreamRecord, withProgress } from './stream-record.js'
+import type { ParkedEvent } from './stream-summary.js'
 
 /** The most parked events of all streams of a context. Every replica keeps them in memory. */
 const CONTEXT_PARKED_MAX = 10_000
@@ -16,15 +17,17 @@ export interface Skip {
   readonly segment: number
   readonly token: number
   readonly parkedMax: number
+  /** Set if the stream keeps the order of the event's sequence key. */
+  readonly keyHash?: number | undefined
 }
 
 /**
  * Returns the record with one segment moved past an event, and the event parked. Returns AXONIQ-2311 unless the event is the segment's
- * isolated suspect, or if a limit is reached. Repeating a skip changes nothing.
+ * isolated suspect, or if a limit is reached. Skipping an event again only ends the retries that its client has asked for.
  */
 export function parkEvent(
   record: StreamRecord,
-  { segment, token, parkedMax }: Skip,
+  { segment, token, parkedMax, keyHash }: Skip,
   context: { readonly nowMs: number; readonly records: readonly StreamRecord[]; readonly hasShares: boolean }
 ): StreamRecord | ServerError {
   const { generation, stalls, errors, parked = [] } = record
@@ -34,10 +37,13 @@ export function parkEvent(
     )
   const others = parked.filter(event => event.token !== token)
   const suspect = stalls?.[segment]?.suspect
+  const known = parked.find(event => event.token === token)
+  if (known?.retryAtMs !== undefined) {
+    const ended = rescheduled(known, false, { stopsSegment: others.length >= parkedMax })
+    return { ...record, parked: parked.map(event => (event === known ? ended : event)) }
+  }
   if (suspect?.token !== token)
-    return others.length < parked.length
-      ? record
-      : refuse('It is not stuck at that event; see "myelin streams"')
+    return known ? record : refuse('It is not stuck at that event; see "myelin streams"')
   if (!suspect.isIsolated)
     return refuse(
       'The cause may be a later event of its batch, which is now being delivered one event at a time. Try again shortly, and restart the application if its handler hangs'
@@ -55,9 +61,21 @@ export function parkEvent(
     )
   const { type, id, attempts } = suspect
   const error = retainedText(errors[segment] ?? '', PARKED_ERROR_BYTES_MAX)
-  others.push({ token, type, id, segment, attempts, error, parkedAtMs: context.nowMs, isRetrying: false })
+  const event = { token, type, id, segment, attempts, error, parkedAtMs: context.nowMs, isRetrying: false }
+  others.push(keyHash === undefined ? event : { ...event, keyHash })
   const skipped = withProgress(record, [{ generation, segment, position: token, error: '' }])
   return { ...skipped, parked: others.sort((a, b) => a.token - b.token) }
+}
+
+/** Returns how many more events a stream may park under the limits of `parkEvent`, given its own count, its owner's and the context's. */
+export function roomFor(
+  counts: { readonly stream: number; readonly owner: number | undefined; readonly context: number },
+  parkedMax: number
+): number {
+  const { stream, owner, context } = counts
+  const share =
+    owner === undefined ? CONTEXT_PARKED_MAX : shareOf(CONTEXT_PARKED_MAX, context - owner) - owner
+  return Math.min(parkedMax - stream, CONTEXT_PARKED_MAX - context, share)
 }
 
 function countParked(records: readonly StreamRecord[]): number {
@@ -73,11 +91,19 @@ export function changeParked(
     return invalidRequestError(
       `The persistent stream ${quoteTruncated(record.id)} has no parked event ${token}; see "myelin streams list ID"`
     )
-  const parked = record.parked?.flatMap(event => {
-    if (token !== ALL && event.token !== token) return event
-    return kind === 'discard' ? [] : { ...event, isRetrying: true }
-  })
-  if (kind === 'retry') return { ...record, parked }
-  const tokens = token === ALL ? (record.parked ?? []).map(event => event.token) : [token]
-  return { ...record, parked, discarded: [...(record.discarded ?? []).slice(-DISCARDED_MAX), ...tokens] }
+  const isChosen = (event: ParkedEvent) => token === ALL || event.token === token
+  if (kind === 'retry') {
+    const retried = (event: ParkedEvent) => rescheduled(event, true, { stopsSegment: event.stopsSegment })
+    return { ...record, parked: record.parked?.map(event => (isChosen(event) ? retried(event) : event)) }
+  }
+  // An event that has not failed yet, or whose client has not given up, is discarded only by name.
+  const isSpared = ({ keyHash, isRetrying }: ParkedEvent) =>
+    token === ALL && keyHash !== undefined && isRetrying
+  const isDiscarded = (event: ParkedEvent) => isChosen(event) && !isSpared(event)
+  const tokens = (record.parked ?? []).filter(isDiscarded).map(event => event.token)
+  return {
+    ...record,
+    parked: record.parked?.filter(event => !isDiscarded(event)),
+    discarded: [...(record.discarded ?? []).slice(-DISCARDED_MAX), ...tokens]
+  }
 }

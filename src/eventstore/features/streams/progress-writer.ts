@@ -10,6 +10,7 @@ import {
   type StreamRecord
 } from './stream-record.js'
 import type { StreamChange } from './stream-state.js'
+import type { ParkedEvent } from './stream-summary.js'
 
 export interface ProgressWriterDeps {
   readonly store: Pick<ApiServices, 'name' | 'options' | 'featureVersion'>
@@ -32,7 +33,7 @@ const SKIPPED_INTERVAL_MS = 10_000
 
 /** Stores one stream's progress with group commit. One log entry is in flight at a time, and later reports share the next entry. */
 export class ProgressWriter {
-  /** Progress that is not stored yet, keyed by generation and segment, or by the token of a retried event. */
+  /** Progress that is not stored yet, keyed by generation and segment, or by the token of a parked event. */
   readonly #pending = new Map<string, SegmentProgress>()
   #writing: Promise<void> | undefined
   readonly #nextWrite: DelayedTask
@@ -92,6 +93,13 @@ export class ProgressWriter {
     this.report(lease, processedToken, error, featureVersion < STALL_FEATURE_VERSION ? undefined : stall)
   }
 
+  /** Call this before a position past the event is reported, so that no log entry has the one without the other. */
+  reportParked({ generation, segment }: Lease, parked: ParkedEvent): void {
+    // The outcome of an earlier retry would be applied to it.
+    this.#pending.delete(`${parked.token}`)
+    this.#append(`${parked.token}/parked`, { generation, segment, position: -1, parked })
+  }
+
   reportRetry({ generation, segment }: Lease, token: number, outcome: RetryOutcome): void {
     this.#pending.set(`${token}`, { generation, segment, position: -1, retry: { token, ...outcome } })
     this.#scheduleWrite()
@@ -100,8 +108,10 @@ export class ProgressWriter {
   /** Removes the error texts that are not stored yet. */
   eraseErrors(): void {
     for (const [key, progress] of this.#pending) {
-      const { error, retry } = progress
+      const { error, parked, retry } = progress
       if (error) this.#pending.set(key, { ...progress, error: ERASED_TEXT })
+      else if (parked?.error)
+        this.#pending.set(key, { ...progress, parked: { ...parked, error: ERASED_TEXT } })
       else if (retry?.kind === 'failed' && retry.error)
         this.#pending.set(key, { ...progress, retry: { ...retry, error: ERASED_TEXT } })
     }

@@ -4,14 +4,15 @@ import { encodeMessage, ServerError } from '../../../wire/index.js'
 import { Consumer, type ConsumerSink } from './consumer.js'
 import { EventFeed, type EventFeedDeps } from './event-feed.js'
 import { Lease } from './lease.js'
-import { ProgressWriter, type ProgressWriterDeps } from './progress-writer.js'
+import { ProgressWriter } from './progress-writer.js'
 import { ERASED_TEXT } from './retained-text.js'
+import { RetryScheduler, type RetrySchedulerDeps } from './retry-scheduler.js'
 import { invalidRequestError, quoteTruncated } from './stream-errors.js'
 import { sampleIntervalMs } from './stream-options.js'
 import { advancePositions, type RetryOutcome, type StreamRecord, withProgress } from './stream-record.js'
 
 export type StreamDeliveryDeps = EventFeedDeps &
-  ProgressWriterDeps & {
+  RetrySchedulerDeps & {
     /** Called when a delivery has closed. */
     forget(id: string): void
   }
@@ -26,6 +27,7 @@ export class StreamDelivery {
   /** The current leases, by segment. All belong to the same generation. */
   readonly leases = new Map<number, Lease>()
   readonly progress: ProgressWriter
+  readonly retries: RetryScheduler
   readonly #consumers = new Set<Consumer>()
   /** The desired owner of each segment. */
   #owners: (Consumer | undefined)[] = []
@@ -45,6 +47,7 @@ export class StreamDelivery {
     this.id = record.id
     this.clock = deps.store.options.clock
     this.progress = new ProgressWriter(deps, this)
+    this.retries = new RetryScheduler(deps, this)
     this.#feed = new EventFeed(deps, this, record)
     if (waitMs <= 0) return
     this.#initialDelay = this.clock.after(waitMs, () => {
@@ -105,7 +108,7 @@ export class StreamDelivery {
   release(lease: Lease): void {
     lease.revocationTimer?.cancel()
     this.leases.delete(lease.segment)
-    if (lease.isRetrying) this.endRetry(lease, { kind: 'failed', error: lease.retry!.error })
+    if (lease.isRetrying) this.endRetry(lease, this.retries.failureOf(lease.retry!))
     lease.retry = undefined
     // An event that crashes its client may never be in flight when the stream is sampled.
     const record = this.deps.state.current.records.get(this.id)
@@ -142,6 +145,8 @@ export class StreamDelivery {
   }
 
   endRetry(lease: Lease, outcome: RetryOutcome): void {
+    // The stored position may be before an event that was parked behind another, which a new lease would then deliver again.
+    if (lease.processedToken > lease.reportedToken) this.progress.report(lease, lease.processedToken)
     this.progress.reportRetry(lease, lease.retry!.token, outcome)
     lease.retry = undefined
     this.reconcile()
@@ -225,6 +230,7 @@ export class StreamDelivery {
     this.#initialDelay?.cancel()
     this.#feed.stop()
     this.progress.stop()
+    this.retries.stop()
     for (const lease of this.leases.values()) {
       // Without this signal, Axon Framework would keep processing its buffered events.
       this.revoke(lease)
@@ -237,9 +243,7 @@ export class StreamDelivery {
   #assign(record: StreamRecord): void {
     const owners = record.positions.map((_, segment) => this.#owners[segment])
     const isDelivering = this.#onAllReleased === undefined && !record.isPaused
-    const candidates = isDelivering ? this.consumers : []
-    const willing = candidates.filter(({ declineTimer }) => declineTimer === undefined)
-    this.#owners = assignSegments(owners, willing.length > 0 ? willing : candidates)
+    this.#owners = assignSegments(owners, isDelivering ? this.#eligibleFor(record) : [])
     const isOutdated = this.#feed.record.generation !== record.generation
     const { pending } = this.progress
     const positions = advancePositions(record, pending)
@@ -255,6 +259,14 @@ export class StreamDelivery {
     if (this.clients === 0 && pending.length === 0) this.end()
   }
 
+  /** Prefers the clients that have not declined and, while a deployment adds a handler, those that have it. */
+  #eligibleFor({ definition }: StreamRecord): Consumer[] {
+    const prefer = (consumers: Consumer[], isPreferred: (consumer: Consumer) => boolean) =>
+      consumers.some(isPreferred) ? consumers.filter(isPreferred) : consumers
+    const willing = prefer(this.consumers, ({ declineTimer }) => declineTimer === undefined)
+    return definition.keepsOrder ? prefer(willing, ({ filter }) => filter === definition.filter) : willing
+  }
+
   #grantLeases(record: StreamRecord): void {
     if (this.#feed.record.generation !== record.generation) {
       this.#feed.stop()
@@ -265,7 +277,9 @@ export class StreamDelivery {
       this.leases.set(segment, this.#newLease(owner, segment, record))
       owner.send(encodeMessage(StreamSignal, { segment, type: { $case: 'open', value: {} } }))
     }
-    this.#assignRetries(record)
+    if (record.parked === undefined) return
+    this.retries.assign()
+    this.wake()
   }
 
   /** After a stall, events are sent one at a time to find the cause. That is limited in time, because the cause may have been an outage. */
@@ -282,19 +296,6 @@ export class StreamDelivery {
       untilMs: lease.grantedAtMs + sampleIntervalMs(this.deps.options)
     }
     return lease
-  }
-
-  /** Gives each lease its next parked event to retry, and interrupts the retry of one that has been discarded. */
-  #assignRetries({ parked, positions }: StreamRecord): void {
-    if (parked === undefined) return
-    const due = parked.filter(({ isRetrying }) => isRetrying)
-    const firstDue = new Map(
-      due.toReversed().map(({ segment, token }) => [segment % positions.length, { token }])
-    )
-    for (const lease of this.leases.values())
-      if (!lease.isRetrying) lease.retry = firstDue.get(lease.segment)
-      else if (!due.some(({ token }) => token === lease.retry!.token)) this.revoke(lease)
-    this.wake()
   }
 }
 

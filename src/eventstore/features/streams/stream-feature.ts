@@ -15,22 +15,31 @@ import { type ApiServices, defineFeature, throwIfServerError } from '../../core/
 import type { ContextPlugins } from '../../core/interceptor-fence.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { DeliveryManager } from './delivery-manager.js'
-import { BY_AGGREGATE, BY_PROPERTY, BY_TAG, EventPartitioner } from './event-partitioner.js'
+import { BY_AGGREGATE, BY_PROPERTY, BY_TAG, EventPartitioner, readKeyHash } from './event-partitioner.js'
 import { HEAD } from './explicit-options.js'
+import { FeedReader } from './feed-reader.js'
 import { ProgressMonitor } from './progress-monitor.js'
 import type { TagChangeLog } from './retagged-events.js'
+import { RetryQueue } from './retry-queue.js'
 import { cutStreams } from './stream-cut.js'
 import { invalidRequestError, quoteTruncated } from './stream-errors.js'
 import type { SelectionRequest, StreamOptions } from './stream-options.js'
 import { checkOwner, ownershipOf, RESERVED_PREFIX, type StreamCaller } from './stream-ownership.js'
 import {
   OWNER_FEATURE_VERSION,
+  RETRY_FEATURE_VERSION,
   STALL_FEATURE_VERSION,
   type StreamDefinition,
   type StreamRecord
 } from './stream-record.js'
 import { type StreamChange, StreamEntry, StreamKeyKind, StreamState } from './stream-state.js'
-import type { ParkedEvent, PersistentStreamSummary, SegmentStatus, StreamProgress } from './stream-summary.js'
+import type {
+  ParkedStatus,
+  PersistentStreamSummary,
+  SegmentStatus,
+  StreamProgress
+} from './stream-summary.js'
+import { unionOf } from './type-filter.js'
 
 const NAME_LENGTH_MAX = 500
 const DEFINITION_BYTES_MAX = 32_768
@@ -42,6 +51,8 @@ export interface StreamClient extends StreamCaller, Pick<SelectionRequest, 'memo
   readonly owner?: string | undefined
   /** Set if the caller keeps its positions in a database. */
   readonly isProjection?: boolean
+  /** Set if the caller adds its types to those of an existing stream. */
+  readonly addsTypes?: boolean | undefined
   /** Set if the caller's options are checked. An import, in contrast, starts a stream where the application has left off. */
   readonly isStrict?: boolean
 }
@@ -106,7 +117,7 @@ export class StreamApi {
     await this.ready()
     const existing = this.state.current.records.get(id)
     if (existing !== undefined) {
-      this.#warnIfDifferent(id, existing.definition, definition)
+      if (!creator.addsTypes) this.#warnIfDifferent(id, existing.definition, definition)
       return false
     }
     // Read the head first, so that events appended while the filter is being validated are included in the stream.
@@ -116,6 +127,28 @@ export class StreamApi {
     const hasShare = owner === caller && (kind === 'reader' || kind === 'manager')
     const streamsMax = hasShare ? this.#streamsMaxFor(creator) : this.options.streamsMax
     return this.#administer({ kind: 'create', id, definition, segments, position, streamsMax })
+  }
+
+  /** Adds the types of a filter to those of a stream, from its present positions on. Both filters must be lists of types. */
+  async addTypes(id: string, added: string): Promise<void> {
+    const { definition } = this.records.get(id) ?? {}
+    if (definition === undefined || definition.filter === added) return
+    const filter = definition.isProjection ? undefined : unionOf(definition.filter, added)
+    if (filter === undefined)
+      throw invalidRequestError(
+        `The persistent stream ${quoteTruncated(id)} already exists as a projection, or with a filter other than a list of types. Use another name`
+      )
+    if (filter === definition.filter) return
+    checkDefinition({ ...definition, filter })
+    await this.store.requireFeatureVersion(RETRY_FEATURE_VERSION, 'Adding a handler to a subscription')
+    await this.deliveries.get(id)?.progress.flush()
+    await this.#administer({ kind: 'addTypes', id, filter })
+  }
+
+  /** Makes the later events of a parked event's sequence key wait behind it. Does nothing until all nodes support that. */
+  async keepOrder(id: string): Promise<void> {
+    if (this.store.featureVersion >= RETRY_FEATURE_VERSION && !this.records.get(id)?.definition.keepsOrder)
+      await this.propose({ kind: 'keepOrder', id })
   }
 
   /** Throws AXONIQ-1001 unless the caller may open a stream; see `checkOwner`. */
@@ -163,13 +196,26 @@ export class StreamApi {
   }
 
   /** Parks the event at which a segment is stuck; see `parkEvent`. If its batch has not been narrowed down, interrupts the batch and rejects. */
-  async skip(id: string, segment: number, token: number): Promise<void> {
+  async skip(
+    id: string,
+    segment: number,
+    token: number,
+    client: StreamClient = { caller: '' }
+  ): Promise<void> {
     await this.#prepareControl(id)
+    const { definition } = this.records.get(id) ?? {}
+    const read = () => new FeedReader(this.deliveries).read(token, undefined)
+    const keyHash = definition?.keepsOrder
+      ? await readKeyHash(definition, this.options.selector, token, read, {
+          context: this.store.name,
+          ...client
+        })
+      : undefined
     const suspect = this.records.get(id)?.stalls?.[segment]?.suspect
     const delivery = this.deliveries.get(id)
     const lease = delivery?.leases.get(segment)
     if (suspect?.token === token && !suspect.isIsolated && lease && !lease.isolation) delivery!.revoke(lease)
-    await this.#administer({ kind: 'skip', id, segment, token, parkedMax: this.options.parkedMax })
+    await this.#administer({ kind: 'skip', id, segment, token, parkedMax: this.options.parkedMax, keyHash })
   }
 
   /** Retries or discards parked events, or pauses or resumes a stream, or changes its policy or owner (StreamControl.ChangeStream). */
@@ -219,9 +265,10 @@ export class StreamApi {
   }
 
   /** Implements StreamControl.GetProgress. */
-  async progress(id: string): Promise<GetProgressResponse> {
+  async progress(id: string, marker?: number): Promise<GetProgressResponse> {
     await this.#requireProjections()
     await this.ready()
+    const fromToken = marker === undefined ? 0 : await this.#firstParkedWith(id, marker - 1)
     const record = this.records.get(id)
     const segments = (record ? this.deliveries.positionsOf(record) : []).map((position, segment) => {
       const lease = this.deliveries.get(id)?.leaseOf(record!, segment)
@@ -231,12 +278,46 @@ export class StreamApi {
           : { marker: lease.processedToken + 1, idleFrom: lease.committedToken + 1 }
       return { ...markers, clientId: lease?.consumer.clientId ?? '', error: record!.errors[segment] ?? '' }
     })
-    const { isPaused = false, parked = [], discarded = [] } = record ?? {}
+    const { isPaused = false, positions = [], discarded = [] } = record ?? {}
+    const parked = record ? this.deliveries.parkedOf(record) : []
+    const queue = new RetryQueue({ parked, positions })
     const skipped = [
-      ...parked.map(({ token }) => ({ token, isDiscarded: false })),
-      ...discarded.map(token => ({ token, isDiscarded: true }))
+      ...parked.map(event => ({
+        token: event.token,
+        isDiscarded: false,
+        isWaiting: event.token >= fromToken && queue.isWaiting(event),
+        stopsSegment: event.stopsSegment === true,
+        error: queue.get(queue.behind(event) ?? event.token)!.error
+      })),
+      ...discarded.map(token => ({
+        token,
+        isDiscarded: true,
+        isWaiting: false,
+        stopsSegment: false,
+        error: ''
+      }))
     ]
-    return { context: this.store.name, segments, isPaused, skipped }
+    const schedulesRetries = this.store.featureVersion >= RETRY_FEATURE_VERSION
+    return { context: this.store.name, segments, isPaused, skipped, schedulesRetries }
+  }
+
+  /**
+   * Returns the token of a stream's first parked event that belongs to the same append as another event, or else a token behind that. Reads
+   * do not show where an append begins, but its events are stored in the same millisecond.
+   */
+  async #firstParkedWith(id: string, token: number): Promise<number> {
+    const record = this.records.get(id)
+    const earlier = (record ? this.deliveries.parkedOf(record) : []).filter(event => event.token <= token)
+    if (earlier.length === 0 || token > this.store.lastToken()) return token + 1
+    return this.state.read(async ({ context: { segments } }) => {
+      const storedAtMs = await segments.storedAt(token)
+      let first = token + 1
+      for (const event of earlier.toReversed()) {
+        if ((await segments.storedAt(event.token)) !== storedAtMs) break
+        first = event.token
+      }
+      return first
+    })
   }
 
   #requireProjections(): Promise<void> {
@@ -285,7 +366,7 @@ export class StreamApi {
   }
 
   #statusOf(record: StreamRecord): StreamStatus {
-    const { id, definition, positions, errors, stalls, parked = [] } = record
+    const { id, definition, positions, errors, stalls } = record
     const delivery = this.deliveries.get(id)
     const segments = this.deliveries.positionsOf(record).map((processed, segment) => {
       const consumer = delivery?.leaseOf(record, segment)?.consumer
@@ -299,7 +380,19 @@ export class StreamApi {
       }
     })
     const progress = this.monitor.progressOf(record)
-    const { initial: _initial, formerOptions: _former, isProjection: _isProjection, ...shown } = definition
+    const {
+      initial: _initial,
+      formerOptions: _former,
+      isProjection: _isProjection,
+      keepsOrder: _keepsOrder,
+      ...shown
+    } = definition
+    const queue = new RetryQueue(record)
+    const parked = (record.parked ?? []).map(event => {
+      const { keyHash: _keyHash, ...status } = event
+      const behind = queue.behind(event)
+      return behind === undefined ? status : { ...status, behind }
+    })
     return { id, ...shown, clients: delivery?.clients ?? 0, segments, progress, parked }
   }
 
@@ -461,5 +554,5 @@ export interface StreamStatus extends StreamDefinition {
   readonly clients: number
   readonly segments: readonly SegmentStatus[]
   readonly progress: StreamProgress
-  readonly parked: readonly ParkedEvent[]
+  readonly parked: readonly ParkedStatus[]
 }

@@ -1,4 +1,4 @@
-import { defaultNumber, extensionPoint, type Reservation } from '../../../kernel/index.js'
+import { type Clock, defaultNumber, extensionPoint, type Reservation } from '../../../kernel/index.js'
 import type { EventRun } from '../../../storage/index.js'
 
 export interface StreamOptions {
@@ -18,8 +18,10 @@ export interface StreamOptions {
   readonly parkedMax: number
   /** How long acknowledgements are batched before they are written as one log entry. */
   readonly bufferMs: number
-  /** Evaluates filters and payload paths. Without it, streams that use them are rejected. */
+  /** Evaluates payload paths, and filters other than lists of types. Without it, streams that use them are rejected. */
   readonly selector?: EventSelector | undefined
+  /** The time that retries follow, if it is not the node's. */
+  readonly scheduleClock?: Pick<Clock, 'now'> | undefined
 }
 
 export const DEFAULT_STREAM_OPTIONS: StreamOptions = {

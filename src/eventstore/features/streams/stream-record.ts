@@ -4,10 +4,12 @@ import type { ParkedEvent, Suspect } from './stream-summary.js'
 export const STALL_FEATURE_VERSION = 7
 /** The feature version that introduced handing a stream over, and the owners' shares of the parked events. */
 export const OWNER_FEATURE_VERSION = 8
+/** The feature version that introduced retries at a set time, events that wait behind a parked one, and adding types to a filter. */
+export const RETRY_FEATURE_VERSION = 8
 /** The most segments of one stream whose stalls are recorded. Every replica keeps them in memory. */
 export const STALLS_MAX = 32
 
-/** The properties of a stream that an application defines. The filter never changes, and the policy only while the stream has one segment. */
+/** The properties of a stream that an application defines. The filter can only gain types, and the policy changes only with one segment. */
 export interface StreamDefinition {
   readonly name: string
   readonly policy: string
@@ -20,6 +22,8 @@ export interface StreamDefinition {
   readonly ownerSetBy?: 'reader' | 'manager'
   /** Set if a client with a store created the stream. Only then may clients seek, and the policy never changes (ADR 65). */
   readonly isProjection?: boolean
+  /** Set once a client has asked that the later events of a parked event's sequence key wait behind it (ADR 77). */
+  readonly keepsOrder?: boolean
   /** The options that the stream was created with. Absent if that was before feature version 7, which records later changes too. */
   readonly initial?: { readonly from?: number; readonly segments: number }
   /** See `rememberOptions`. */
@@ -67,11 +71,18 @@ export interface Stall {
   readonly suspect?: Suspect | undefined
 }
 
-/** How the retry of a parked event has ended. It has `moved` if a resize has assigned the event to another segment. */
+/** How the retry of a parked event has ended. It has `moved` if a resize or a change of its tags has assigned the event to another segment. */
 export type RetryOutcome =
   | { readonly kind: 'handled' }
-  | { readonly kind: 'failed'; readonly error?: string | undefined }
-  | { readonly kind: 'moved'; readonly segment: number }
+  | ({
+      readonly kind: 'failed'
+      readonly error?: string | undefined
+      readonly attempts?: number
+    } & RetrySchedule)
+  | { readonly kind: 'moved'; readonly segment: number; readonly keyHash?: number }
+
+/** When a parked event is retried, and what waits for that. */
+type RetrySchedule = Pick<ParkedEvent, 'retryAtMs' | 'stopsSegment'>
 
 /** A position update for one segment. Stored as JSON in log entries. */
 export interface SegmentProgress {
@@ -84,6 +95,8 @@ export interface SegmentProgress {
   readonly error?: string | undefined
   /** Set if the segment is not getting past `position`. */
   readonly stall?: Stall | undefined
+  /** An event to park, unless it already is. */
+  readonly parked?: ParkedEvent
   readonly retry?: RetryOutcome & { readonly token: number }
 }
 
@@ -128,7 +141,7 @@ export function withProgress(record: StreamRecord, progress: readonly SegmentPro
   )
   if (changed.length > 0)
     errors = { ...errors, ...Object.fromEntries(changed.map(({ segment, error }) => [segment, error!])) }
-  const parked = progress.reduce(withRetryOutcome, record.parked)
+  const parked = progress.reduce(withRetryOutcome, withNewlyParked(record.parked, progress))
   return { ...record, positions, earlier, errors, stalls: stallsAfter(record, timely), parked }
 }
 
@@ -146,6 +159,18 @@ function stallsAfter(record: StreamRecord, progress: readonly SegmentProgress[])
   return stalls
 }
 
+function withNewlyParked(
+  parked: StreamRecord['parked'],
+  progress: readonly SegmentProgress[]
+): StreamRecord['parked'] {
+  const added = progress.flatMap(each => each.parked ?? [])
+  if (added.length === 0) return parked
+  const known = new Set(parked?.map(({ token }) => token))
+  return [...(parked ?? []), ...added.filter(({ token }) => !known.has(token))].sort(
+    (a, b) => a.token - b.token
+  )
+}
+
 function withRetryOutcome(
   parked: StreamRecord['parked'],
   { retry }: SegmentProgress
@@ -154,9 +179,29 @@ function withRetryOutcome(
   return parked?.flatMap(event => {
     if (event.token !== retry.token || !event.isRetrying) return event
     if (retry.kind === 'handled') return []
-    if (retry.kind === 'moved') return { ...event, segment: retry.segment }
-    return { ...event, isRetrying: false, attempts: event.attempts + 1, error: retry.error ?? event.error }
+    if (retry.kind === 'moved')
+      return {
+        ...event,
+        segment: retry.segment,
+        ...(event.keyHash !== undefined && { keyHash: retry.keyHash })
+      }
+    const { attempts = event.attempts + 1, error = event.error } = retry
+    return rescheduled({ ...event, attempts, error }, retry.retryAtMs !== undefined, retry)
   })
+}
+
+/** Returns the event with another schedule. It has no undefined members, so that it equals the one that a restart loads. */
+export function rescheduled(
+  { retryAtMs: _at, stopsSegment: _stops, ...event }: ParkedEvent,
+  isRetrying: boolean,
+  { retryAtMs, stopsSegment }: RetrySchedule
+): ParkedEvent {
+  return {
+    ...event,
+    isRetrying,
+    ...(retryAtMs !== undefined && { retryAtMs }),
+    ...(stopsSegment && { stopsSegment })
+  }
 }
 
 /** Returns the record with `text` in place of the errors about events before a token. Returns the same object if there are none. */

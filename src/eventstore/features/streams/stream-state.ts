@@ -20,6 +20,7 @@ import {
   withPause,
   withProgress
 } from './stream-record.js'
+import { unionOf } from './type-filter.js'
 
 /** The log entry kind for persistent streams. Its body is a `StreamChange` as JSON. */
 export const StreamEntry = { change: 40 } as const
@@ -51,6 +52,8 @@ export type StreamChange = { readonly id: string } & (
   | { readonly kind: 'retry' | 'discard'; readonly token: number }
   | { readonly kind: 'pause'; readonly isPaused: boolean }
   | { readonly kind: 'assign'; readonly owner: string }
+  | { readonly kind: 'keepOrder' }
+  | { readonly kind: 'addTypes'; readonly filter: string }
   | ({ readonly kind: 'split'; readonly segments: number } & Pick<StreamDefinition, 'policy' | 'parameters'>)
   | { readonly kind: 'delete' }
 )
@@ -165,6 +168,9 @@ export class StreamState implements FeatureState<number | undefined> {
     }
     if (change.kind === 'assign')
       return { ...record, definition: { ...record.definition, owner: change.owner, ownerSetBy: 'manager' } }
+    if (change.kind === 'keepOrder')
+      return { ...record, definition: { ...record.definition, keepsOrder: true } }
+    if (change.kind === 'addTypes') return this.#addTypes(record, change.filter)
     if (change.kind === 'pause') return withPause(record, change.isPaused, nowMs)
     if (change.kind === 'split') return this.#split(this.#remember(record), change)
     if (change.kind === 'reset') {
@@ -184,12 +190,24 @@ export class StreamState implements FeatureState<number | undefined> {
     return this.context.featureVersion < STALL_FEATURE_VERSION ? record : rememberOptions(record, starts)
   }
 
+  /** Like a resize, this ends all leases, and the new generation skips what the old one has handled. */
+  #addTypes(record: StreamRecord, added: string): StreamRecord {
+    const filter = unionOf(record.definition.filter, added)
+    if (filter === undefined || filter === record.definition.filter) return record
+    const definition = { ...record.definition, filter }
+    return resizeStream({ ...record, definition }, record.positions.length, ++this.generation)
+  }
+
   #split(record: StreamRecord, { segments, policy, parameters }: Extract<StreamChange, { kind: 'split' }>) {
     if (record.definition.isProjection)
       return invalidRequestError('The stream is a projection. Set its policy in a new version of it')
     if (record.positions.length > 1)
       return invalidRequestError(
         'Only a stream with one segment can change its sequencing policy. Resize it to 1 first'
+      )
+    if (record.parked?.some(({ keyHash }) => keyHash !== undefined))
+      return invalidRequestError(
+        'The stream has parked events, whose order depends on its sequencing policy. Retry or discard them first'
       )
     // The positions of several segments mean nothing under another policy, and would make the stream skip unhandled events.
     const earlier = record.earlier.filter(({ positions }) => positions.length === 1)

@@ -22,7 +22,19 @@ export interface ParkedEvent extends EventLabel {
   readonly attempts: number
   readonly error: string
   readonly parkedAtMs: number
+  /** Whether it is delivered again, as soon as `retryAtMs` and the earlier events of its sequence key allow. */
   readonly isRetrying: boolean
+  /** In milliseconds since the epoch. */
+  readonly retryAtMs?: number | undefined
+  /** The hash of its sequence key. Set if the later events of that key wait behind it. */
+  readonly keyHash?: number | undefined
+  /** Whether all later events of its segment wait for it, because its client asks for that, or because no more can be parked. */
+  readonly stopsSegment?: boolean | undefined
+}
+
+export interface ParkedStatus extends Omit<ParkedEvent, 'keyHash'> {
+  /** The token of the first parked event of its sequence key, if that is another one. */
+  readonly behind?: number | undefined
 }
 
 /** The progress of a stream's slowest segment. */
@@ -60,5 +72,5 @@ export interface PersistentStreamSummary extends StreamProgress {
   readonly segments: readonly SegmentStatus[]
   readonly parkedCount: number
   /** The first few parked events. */
-  readonly parked: readonly ParkedEvent[]
+  readonly parked: readonly ParkedStatus[]
 }

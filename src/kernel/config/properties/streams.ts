@@ -36,7 +36,10 @@ export const STREAM_PROPERTIES = [
       'How long a persistent stream may have no client, or make no progress despite having work, before it is reported. Progress is sampled six times as often.',
       { ...WAIT, min: 1000 }
     ),
-    int('.parked-max', 100, 'Maximum number of parked events per persistent stream.', { min: 1, max: 1000 }),
+    int('.parked-max', 1000, 'Maximum number of parked and waiting events per persistent stream.', {
+      min: 1,
+      max: 1000
+    }),
     int('.streams-max', 1000, 'Maximum number of persistent streams per context.', { min: 1 }),
     int('.segments-max', 256, 'Maximum number of segments per persistent stream.', { min: 1, max: 1024 }),
     int('.clients-max', 1000, 'Maximum number of clients per persistent stream.', { min: 1 })

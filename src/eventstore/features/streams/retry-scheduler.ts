@@ -1,0 +1,170 @@
+import { type Clock, DelayedTask } from '../../../kernel/index.js'
+import type { NextAttempt } from '../../../wire/generated/stream-control.js'
+import { readKeyHash } from './event-partitioner.js'
+import { FeedReader, type FeedReaderDeps } from './feed-reader.js'
+import type { Lease } from './lease.js'
+import type { ProgressWriter, ProgressWriterDeps } from './progress-writer.js'
+import { PARKED_ERROR_BYTES_MAX, retainedText } from './retained-text.js'
+import { RetryQueue } from './retry-queue.js'
+import { sampleIntervalMs } from './stream-options.js'
+import {
+  RETRY_FEATURE_VERSION,
+  type RetryOutcome,
+  STALLS_MAX,
+  type StreamRecord,
+  withProgress
+} from './stream-record.js'
+import type { EventLabel, ParkedEvent } from './stream-summary.js'
+
+export type RetrySchedulerDeps = FeedReaderDeps &
+  ProgressWriterDeps & {
+    /** Returns how many more events a stream may park. It is negative if events that stop their segments exceed the limit. */
+    roomOf(id: string): number
+  }
+
+/** The stream whose parked events a `RetryScheduler` looks after. */
+interface RetryingStream {
+  readonly id: string
+  readonly leases: ReadonlyMap<number, Lease>
+  readonly progress: ProgressWriter
+  revoke(lease: Lease): void
+  reconcile(): void
+}
+
+const DELAY_MS_MAX = 7 * 24 * 3_600_000
+
+/** Parks the events that have to wait, and hands each to the lease of its segment when it is due (ADR 77). It runs on the leader. */
+export class RetryScheduler {
+  /** When the next event that is not due yet will be, as of the latest `assign`. */
+  nextDueMs = Number.POSITIVE_INFINITY
+  readonly #clock: Pick<Clock, 'now'>
+  readonly #nextCheck: DelayedTask
+
+  constructor(
+    private readonly deps: RetrySchedulerDeps,
+    private readonly stream: RetryingStream
+  ) {
+    const { clock } = deps.store.options
+    this.#clock = deps.options.scheduleClock ?? clock
+    this.#nextCheck = new DelayedTask(clock, () => stream.reconcile())
+  }
+
+  /** The stream's parked events, including the changes that are not stored yet. */
+  get parked(): readonly ParkedEvent[] {
+    const record = this.#record
+    const changes = this.stream.progress.pending.filter(({ parked, retry }) => parked ?? retry)
+    return (record && changes.length > 0 ? withProgress(record, changes) : record)?.parked ?? []
+  }
+
+  get queue(): RetryQueue {
+    return new RetryQueue({ parked: this.parked, positions: this.#record?.positions ?? [] })
+  }
+
+  get room(): number {
+    return this.deps.roomOf(this.stream.id)
+  }
+
+  get #record(): StreamRecord | undefined {
+    return this.deps.state.current.records.get(this.stream.id)
+  }
+
+  /** Gives each lease its next event to retry, interrupts a retry that an operator has called off, and lets stopped leases go on. */
+  assign(): void {
+    const { queue } = this
+    const nowMs = this.#clock.now()
+    const due = new Map<number, ParkedEvent>()
+    this.nextDueMs = Number.POSITIVE_INFINITY
+    for (const event of queue.candidates()) {
+      const { retryAtMs = 0 } = event
+      const segment = queue.segmentOf(event)
+      if (retryAtMs > nowMs) this.nextDueMs = Math.min(this.nextDueMs, retryAtMs)
+      else if (!due.has(segment) && this.#mayRetry(segment, event)) due.set(segment, event)
+    }
+    const hasRoom = () => this.room > 0
+    for (const lease of this.stream.leases.values()) {
+      const { segment, stoppedAt } = lease
+      const event = due.get(segment)
+      if (!lease.isRetrying)
+        lease.retry = event && (lease.retry?.token === event.token ? lease.retry : retryOf(event))
+      else if (!queue.get(lease.retry!.token)?.isRetrying) this.stream.revoke(lease)
+      if (stoppedAt && queue.treatmentOf(stoppedAt.token, stoppedAt.keyHash, segment, hasRoom) !== 'stop')
+        lease.stoppedAt = undefined
+    }
+    // The wall clock can jump, and other streams can make room.
+    const delayMs = Math.min(this.nextDueMs - nowMs, sampleIntervalMs(this.deps.options))
+    if (queue.size > 0) this.#nextCheck.reschedule(delayMs)
+  }
+
+  /** Parks an event that has not failed, because an earlier one of its sequence key is parked. */
+  parkBehind(lease: Lease, label: EventLabel, keyHash: number): void {
+    const { segment } = lease
+    const event = { ...label, segment, attempts: 0, error: '', parkedAtMs: this.#clock.now(), keyHash }
+    this.stream.progress.reportParked(lease, { ...event, isRetrying: true })
+  }
+
+  /**
+   * Parks the event on which a lease has failed, and revokes the lease, so that its client drops the later events. Resolves with false if
+   * that is not possible. The client then repeats the event by itself.
+   */
+  async parkFailed(lease: Lease, error: string, next: NextAttempt): Promise<boolean> {
+    const { suspect, segment, consumer } = lease
+    const record = this.#record
+    if (!record || !suspect?.isIsolated || this.deps.store.featureVersion < RETRY_FEATURE_VERSION)
+      return false
+    const { token, type, id, attempts } = suspect
+    const read = () => new FeedReader(this.deps).read(token, undefined)
+    const requester = { context: this.deps.store.name, caller: consumer.caller, memory: consumer.memory }
+    const keyHash = await readKeyHash(record.definition, this.deps.options.selector, token, read, requester)
+    const isCurrent = this.stream.leases.get(segment) === lease && lease.suspect?.token === token
+    const isErased = token <= lease.sentBeforeErasureToken
+    const { room } = this
+    if (keyHash === undefined || !isCurrent || isErased || room <= -STALLS_MAX) return false
+    const schedule = this.#scheduleOf(next, room <= 0)
+    this.stream.progress.reportParked(lease, {
+      ...{ token, type, id, segment, attempts, keyHash, ...schedule },
+      error: retainedText(error, PARKED_ERROR_BYTES_MAX),
+      parkedAtMs: this.#clock.now(),
+      isRetrying: schedule.retryAtMs !== undefined
+    })
+    this.stream.progress.report(lease, token, '')
+    this.stream.revoke(lease)
+    return true
+  }
+
+  /** Returns the outcome of a retry whose lease has ended without an acknowledgement. */
+  failureOf({ token, error, attempts, next }: NonNullable<Lease['retry']>): RetryOutcome {
+    const event = this.queue.get(token)
+    if (event?.keyHash === undefined) return { kind: 'failed', error }
+    if (next !== undefined)
+      return { kind: 'failed', error, attempts: attempts + 1, ...this.#scheduleOf(next, this.room < 0) }
+    // The event may be innocent, so this attempt does not count. It may also have crashed its client, so others get their turn first.
+    const retryAtMs = this.#clock.now() + sampleIntervalMs(this.deps.options)
+    return { kind: 'failed', error, attempts, retryAtMs, stopsSegment: event.stopsSegment }
+  }
+
+  stop(): void {
+    this.#nextCheck.stop()
+  }
+
+  #scheduleOf({ afterMs, stopsSegment }: NextAttempt, isFull: boolean) {
+    return {
+      ...(afterMs !== undefined && { retryAtMs: this.#clock.now() + Math.min(afterMs, DELAY_MS_MAX) }),
+      ...((stopsSegment || isFull) && { stopsSegment: true })
+    }
+  }
+
+  /**
+   * An event that its segment has yet to pass would be delivered twice. And each failed retry ends the lease, so a lease reads new events
+   * first, or events that keep failing could starve them.
+   */
+  #mayRetry(segment: number, { token, keyHash }: ParkedEvent): boolean {
+    const lease = this.stream.leases.get(segment)
+    if (lease === undefined || keyHash === undefined) return true
+    if (lease.awaitsSeek || token >= lease.nextToken) return false
+    return lease.hasRead || lease.nextToken > this.deps.store.lastToken()
+  }
+}
+
+function retryOf({ token, attempts }: ParkedEvent): Lease['retry'] {
+  return { token, attempts }
+}
