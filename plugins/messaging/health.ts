@@ -66,7 +66,7 @@ export function routerHealth(kind: MessageKind, router: MessageRouter, clock: Cl
 
 function problemOf(handler: HandlerStream, silentMs: number): Problem | undefined {
   const { kind, context, clientId, componentName, queue, sentSinceResponse } = handler
-  const common = { severity: 'degraded', context, command: ['clients'] } as const
+  const common = { severity: 'degraded', context, subject: componentName, command: ['clients'] } as const
   const who = `The ${kind} handler ${clientId} of ${componentName} in context ${context}`
   const queued = `Queued ${PLURALS[kind]}: ${queue.waiting}`
   if (STUCK_THRESHOLDS.some(least => sentSinceResponse >= least.messages && silentMs >= least.silentMs))
@@ -101,6 +101,7 @@ export function processorHealth({
           kind: 'processorFailing',
           severity: 'degraded',
           context,
+          subject: name,
           isClusterWide: true,
           title: `An event processor of ${context} is in error: ${name}`,
           meaning: `Its projections may be out of date. The error is in client ${clientId}`,
@@ -114,6 +115,7 @@ export function processorHealth({
           kind: 'processorFailing',
           severity: 'degraded',
           context,
+          subject: name,
           isClusterWide: true,
           title: `An event processor of ${context} is stalled: ${name}`,
           meaning: `It has work, but has not advanced for over a minute. ${lag === undefined ? 'Its segments are unclaimed, or hang in their first batch' : `It has not passed event ${nextToken}. Events behind: ${lag}`}`,
@@ -127,6 +129,7 @@ export function processorHealth({
           kind: 'processorFailing',
           severity: 'degraded',
           context,
+          subject: name,
           isClusterWide: true,
           title: `An event processor of ${context} has no instance: ${name}`,
           meaning: `It has been down, or has kept crashing, for over a minute. ${lag === undefined ? 'How far it has come is unknown' : `It has not passed event ${position}. Events behind: ${lag}`}`,

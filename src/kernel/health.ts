@@ -35,6 +35,8 @@ export interface Problem {
   readonly severity: 'degraded' | 'broken'
   /** The affected context. Only callers with a role in it see the finding. A problem without a context must name nothing of a tenant. */
   readonly context?: string | undefined
+  /** The name of what is affected in `context`, such as the id of a persistent stream. The kind says what it is. */
+  readonly subject?: string | undefined
   /** What is wrong, such as "Disk space is low". The finding appends " on NODE", unless `isClusterWide` is set. */
   readonly title: string
   /** The cause, and the impact on applications. */

@@ -68,6 +68,16 @@ await t.test('append stores the payload as given, and numbers the events of an a
   )
   t.same(JSON.parse(output), { id: 'e', token: 0 })
   t.match((await myelin('events', '-c', 'courses')).output, /c=1.*c=2.*Opened/)
+  await myelin('append', '--tag', 'c=1', '--tag', 'c=22', 'Closed', '{}', '-c', 'courses')
+  const types = async (...tags: string[]) =>
+    (await myelin('events', '-c', 'courses', ...tags.flatMap(tag => ['--tag', tag]))).output.match(
+      /Opened|Closed/g
+    )
+  t.same(
+    [await types('c=1'), await types('c=2'), await types('c=1', 'c=22')],
+    [['Opened', 'Closed'], ['Opened'], ['Closed']]
+  )
+  t.match(await myelin('events', '--tag', 'c'), { exitCode: 64, errors: /KEY=VALUE/ })
 })
 
 await t.test('streams are listed, reset, resized and deleted', async t => {

@@ -98,7 +98,7 @@ function runFailingProcessor(): void {
   })
 }
 
-await shop.events.append([{ type: 'Registered' }])
+await shop.events.append([{ type: 'Registered', aggregate: { type: 'User', id: 'a', sequence: 0 } }])
 const thrower = (source: string) => () => Promise.reject(new Error(`${source} ${SECRET}`))
 shop.events.subscribe('failing', thrower('stream')).catch(() => {})
 shop.events.subscribe('parking', thrower('parked'), { parkWhen: () => true }).catch(() => {})
@@ -110,6 +110,7 @@ await until('the plugin handles commands', async () =>
 )
 await send('store', 'shop', '/leak', 'POST')
 const STATE = '/internal/dashboard/state?details=true'
+const ENTITY = '/internal/dashboard/events?context=shop&aggregate=a&unhandled=true'
 const IN_STATUS = ['hook', 'lead', 'processor', 'stream', 'subscriber']
 const IN_DASHBOARD = [...IN_STATUS, 'parked', 'refusal'].sort()
 
@@ -119,6 +120,7 @@ await t.test('those who may read the data see the quotes, also on another node',
   const status = async () => (await nodes.run('relay', 'status', '-t', tokenOf('reader'))).output
   await until('the status has all', async () => hasAll(await status(), IN_STATUS))
   t.notOk(sourcesIn(await send('relay', 'reader', STATE)).includes('refusal'), 'a command is not an event')
+  t.same(sourcesIn(await send('relay', 'reader', ENTITY)), ['parked', 'stream', 'subscriber'])
   t.same(sourcesIn(await send('relay', 'shop', '/v1/plugins')), ['lead'])
 })
 
@@ -137,6 +139,7 @@ await t.test('no route shows them to anyone else', async t => {
             .replace(/\{\w+\}/g, 'shop') + query
       )
   const requests = [
+    ['GET', ENTITY] as const,
     ...pathsOf('get').map(path => ['GET', path] as const),
     ...pathsOf('patch').flatMap(path => (path.includes('/processors/') ? [['PATCH', path] as const] : []))
   ]

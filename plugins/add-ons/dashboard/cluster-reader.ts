@@ -18,6 +18,7 @@ import { type PageRequest, readPage } from './event-pages.js'
 import { createNodeStatsReader, type NodeStats, type StatsSources } from './node-stats.js'
 import { readRelated } from './related-events.js'
 import type { EventPage } from './state.js'
+import { readUnhandled } from './unhandled-events.js'
 
 const STATS = defineRpc<object, NodeStats>('/myelin.Dashboard/Figures', { timeoutMs: 900 })
 const eventsRpc = (name: string) =>
@@ -82,10 +83,12 @@ export class ClusterReader implements NodeService {
     return this.#rpc.call(node, EVENTS, { ...request, caller: encodeCaller({ rights, context }) })
   }
 
-  #localEvents(request: PageRequest, rights: CallRights): Promise<EventPage> {
+  async #localEvents(request: PageRequest, rights: CallRights): Promise<EventPage> {
     const { eventStore, interception } = this.sources
     const { context } = request
     const read = request.related ? readRelated : readPage
-    return read(eventStore.get(context), request, interception.begin({ context, rights }))
+    const store = eventStore.get(context)
+    const page = await read(store, request, interception.begin({ context, rights }))
+    return request.unhandled ? { ...page, unhandled: await readUnhandled(store, request) } : page
   }
 }

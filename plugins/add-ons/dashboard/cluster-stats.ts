@@ -15,6 +15,8 @@ export interface ClusterStats {
   /** For each context, the stats of the replica that has the most events. */
   readonly stores: ReadonlyMap<string, StoreStats>
   readonly clients: readonly Client[]
+  /** Returns the application of a client that is connected to any node. */
+  readonly applicationOf: (context: string, clientId: string) => string | undefined
   readonly connections: readonly ConnectionStats[]
   readonly handlers: readonly Handler[]
   readonly failures: readonly FailedMessages[]
@@ -34,12 +36,15 @@ export function combineStats(
   const replicas = nodes.flatMap(node => node.stores).sort((one, other) => one.lastToken - other.lastToken)
   const stores = new Map(replicas.map(store => [store.context, store]))
   const processors = statuses.map(describeProcessor)
+  const clients = nodes.flatMap(node => node.clients)
+  const applications = new Map(
+    clients.map(({ context, id, application }) => [`${context}\n${id}`, application])
+  )
   return {
     byNode,
     stores,
-    clients: nodes
-      .flatMap(node => node.clients)
-      .sort((one, other) => (one.id + one.context < other.id + other.context ? -1 : 1)),
+    applicationOf: (context, clientId) => applications.get(`${context}\n${clientId}`),
+    clients: clients.sort((one, other) => (one.id + one.context < other.id + other.context ? -1 : 1)),
     connections: sumConnections(nodes.flatMap(node => node.connections)).filter(row => row.instances > 0),
     handlers: sumHandlers(nodes.flatMap(node => node.handlers)).filter(row => row.instances > 0),
     failures: sumFailures(nodes.flatMap(node => node.failures ?? [])),

@@ -23,6 +23,8 @@ export interface PageRequest {
   readonly tag?: string | undefined
   /** Asks for the events that are related to the first one of the page, instead of the page. */
   readonly related?: boolean | undefined
+  /** Also asks for the events of the tag or aggregate that persistent streams have not handled. */
+  readonly unhandled?: boolean | undefined
   /** The first token or sequence number. If both `from` and `sinceMs` are undefined, the page holds the newest events. */
   readonly from: number | undefined
   /** If set, the page starts at the first event whose timestamp is at or after this time. Ignored for aggregates. */
@@ -81,11 +83,7 @@ async function readTagPage(
   reader: InterceptedCall
 ): Promise<EventPage> {
   const { count } = request
-  // Both the key and the value may contain the separator.
-  const criteria = [...tag.matchAll(/=/g)].slice(0, TAG_SPLITS_MAX).map(({ index }) => ({
-    tags: [encodeTerm(Buffer.from(tag.slice(index + 1)), Buffer.from(tag.slice(0, index)))],
-    names: []
-  }))
+  const criteria = criteriaOf(tag)
   const from = await startPosition(store, request)
   const { before, after } = await store.feature(dcbFeature).reads.tokensAround(criteria, from, 2 * count + 1)
   const tokens = [...before, ...after]
@@ -98,6 +96,14 @@ async function readTagPage(
   const lastPosition = tokens.at(-1) ?? -1
   const [previousPage = 0, nextPage = lastPosition + 1] = [tokens[start - count], tokens[start + count]]
   return { firstPosition: start > 0 ? 0 : (tokens[0] ?? 0), lastPosition, previousPage, nextPage, events }
+}
+
+/** Returns the criteria that select a tag, given as `key=value`. Both the key and the value may contain the separator. */
+export function criteriaOf(tag: string) {
+  return [...tag.matchAll(/=/g)].slice(0, TAG_SPLITS_MAX).map(({ index }) => ({
+    tags: [encodeTerm(Buffer.from(tag.slice(index + 1)), Buffer.from(tag.slice(0, index)))],
+    names: []
+  }))
 }
 
 /**

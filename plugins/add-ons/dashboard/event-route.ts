@@ -24,6 +24,11 @@ export function eventRoute(reader: Pick<ClusterReader, 'events'>): HttpRoute {
       related: Type.Optional(
         Type.Boolean({ description: 'Return the events that are related to the one at `from`' })
       ),
+      unhandled: Type.Optional(
+        Type.Boolean({
+          description: 'Add the events of the tag or aggregate that streams have parked or are stuck at'
+        })
+      ),
       from: Type.Optional(Type.Integer({ ...POSITION, description: 'First token or sequence number' })),
       since: Type.Optional(
         Type.Integer({ ...POSITION, description: 'Earliest timestamp, in ms since the epoch' })
@@ -49,13 +54,14 @@ export function eventRoute(reader: Pick<ClusterReader, 'events'>): HttpRoute {
       rights,
       memory,
       signal,
-      query: { aggregate, tag, related, from, since, count = COUNT_MAX }
+      query: { aggregate, tag, related, unhandled, from, since, count = COUNT_MAX }
     }) => {
       const request = {
         context,
         aggregate: aggregate || undefined,
         tag,
         related,
+        unhandled: unhandled && Boolean(tag || aggregate) && rights.may(context, 'LIST_PERSISTENT_STREAMS'),
         from,
         sinceMs: since,
         count

@@ -22,11 +22,14 @@ export interface NodeStats {
   readonly handlers: readonly Handler[]
   readonly failures?: readonly FailedMessages[]
   readonly stores: readonly StoreStats[]
-  readonly streams?: readonly PersistentStreamSummary[]
+  readonly streams?: readonly NodeStream[]
   readonly transformations?: readonly TransformationSummary[]
   /** The contexts that the node leads. */
   readonly led: readonly Pick<ReplicaStatus, 'context' | 'followers'>[]
 }
+
+/** A persistent stream of a context that the node leads. Release 0.5 reports no rate. */
+export type NodeStream = PersistentStreamSummary & { readonly errorsPerSecond?: number }
 
 /** The services that supply a node's stats. */
 export interface StatsSources {
@@ -46,6 +49,7 @@ export function createNodeStatsReader(sources: StatsSources) {
   const { administration, messaging, eventStore, streams, transformations, info, clock } = sources
   const messages = new MessageRates(messaging, clock)
   const rates = new RateTracker(clock)
+  const withErrorRates = createErrorRates(rates)
   return async (): Promise<NodeStats> => {
     const led = administration.replicas().filter(({ state }) => state === 'leader')
     const backup = await sources.backupHealth?.()
@@ -74,10 +78,25 @@ export function createNodeStatsReader(sources: StatsSources) {
         quota: quotaOf(store),
         eventsPerSecond: rates.perSecond(store, store.lastToken())
       })),
-      streams: streams(),
+      streams: withErrorRates(streams()),
       transformations: await transformations(),
       led
     }
+  }
+}
+
+/** Returns a function that adds each stream's error rate. A stream is forgotten as soon as it is missing from the list. */
+function createErrorRates(rates: RateTracker) {
+  let counters = new Map<string, object>()
+  return (streams: readonly PersistentStreamSummary[]): NodeStream[] => {
+    const known = counters
+    counters = new Map()
+    return streams.map(stream => {
+      const key = `${stream.context}\n${stream.id}`
+      const counter = known.get(key) ?? {}
+      counters.set(key, counter)
+      return { ...stream, errorsPerSecond: rates.perSecond(counter, stream.errorCount ?? 0) }
+    })
   }
 }
 

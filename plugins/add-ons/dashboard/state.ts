@@ -5,7 +5,11 @@ import type { ProcessorProgress, ScrubStatus } from '../../../src/api/index.js'
 import type { FindingKind } from '../../../src/cluster/health/finding-kinds.js'
 import type { Finding, HealthReport, Severity } from '../../../src/cluster/health/report.js'
 import type { NodeInfo } from '../../../src/cluster/metadata/node-info.js'
-import type { PersistentStreamSummary } from '../../../src/eventstore/features/streams/stream-summary.js'
+import type {
+  ParkedEvent,
+  PersistentStreamSummary,
+  Suspect
+} from '../../../src/eventstore/features/streams/stream-summary.js'
 import type {
   TransformationRow,
   TransformationSummary
@@ -47,6 +51,7 @@ export interface State {
   readonly groups: readonly Group[]
   readonly connections: readonly ConnectionStats[]
   readonly processors: readonly Processor[]
+  readonly streams: readonly StreamStats[]
   /** The potentially long lists of clients, handlers, failures and persistent streams. Present only on request. */
   readonly details:
     | {
@@ -175,6 +180,22 @@ export interface Handler {
   readonly p99Ms: number
 }
 
+/** A persistent stream in a list. It has neither segments nor error texts. */
+export interface StreamStats
+  extends Omit<PersistentStreamSummary, 'policy' | 'filter' | 'owner' | 'clientIds' | 'segments' | 'parked'> {
+  /** The applications that have the stream open, on whichever node. */
+  readonly applications: readonly string[]
+  readonly errorsPerSecond: number
+  /** The number of events at which a segment fails, or that are parked. */
+  readonly failedEvents: number
+}
+
+/** An event that a persistent stream has parked, or at which one of its segments is stuck. */
+export type UnhandledEvent = { readonly stream: string } & (
+  | (ParkedEvent & { readonly state: 'parked' })
+  | (Suspect & { readonly state: 'stuck'; readonly segment: number; readonly error: string })
+)
+
 /** An event processor, combined from the reports of all its instances. */
 export interface Processor extends ProcessorProgress {
   readonly name: string
@@ -264,6 +285,8 @@ export interface EventPage {
   readonly previousPage?: number
   readonly nextPage?: number
   readonly events: readonly StoredEvent[]
+  /** The first unhandled events of the whole tag or aggregate, and their number. Only on request, and not from a node of release 0.5. */
+  readonly unhandled?: { readonly count: number; readonly events: readonly UnhandledEvent[] }
 }
 
 export interface StoredEvent {

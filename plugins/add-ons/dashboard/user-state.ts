@@ -13,13 +13,14 @@ import {
   quoteFilter
 } from '../../../src/wire/index.js'
 import type { ClusterStats } from './cluster-stats.js'
-import type { NodeStats } from './node-stats.js'
+import type { NodeStats, NodeStream } from './node-stats.js'
 import type {
   ContextState,
   FailedMessages,
   PersistentStreamSummary,
   Processor,
   State,
+  StreamStats,
   Transformations
 } from './state.js'
 
@@ -43,16 +44,16 @@ export function buildUserState(
   const contexts = administration.contexts().filter(({ context }) => rights.sees(context))
   const visible = new Set(contexts.map(({ context }) => context))
   const isVisible = ({ context }: { context: string }) => visible.has(context)
+  const streams = contexts
+    .filter(({ context }) => rights.may(context, 'LIST_PERSISTENT_STREAMS'))
+    .flatMap(
+      ({ context, leader }) =>
+        stats.byNode.get(leader ?? '')?.streams?.filter(row => row.context === context) ?? []
+    )
   const details = () => ({
     clients: stats.clients.filter(isVisible),
     failures: stats.failures.filter(isVisible).map(row => failureFor(rights, row)),
-    streams: contexts
-      .filter(({ context }) => rights.may(context, 'LIST_PERSISTENT_STREAMS'))
-      .flatMap(
-        ({ context, leader }) =>
-          stats.byNode.get(leader ?? '')?.streams?.filter(row => row.context === context) ?? []
-      )
-      .map(row => streamFor(rights, row)),
+    streams: streams.map(row => streamFor(rights, row)),
     handlers: stats.handlers
       .filter(isVisible)
       .map(row => (rights.may(row.context, 'GET_COMMANDS_QUEUE') ? row : { ...row, waiting: undefined }))
@@ -78,6 +79,7 @@ export function buildUserState(
     processors: stats.processors
       .filter(row => isVisible(row) && rights.may(row.context, 'GET_EVENT_PROCESSORS'))
       .map(row => processorFor(rights, row)),
+    streams: streams.map(row => streamStats(row, stats)),
     details: wantsDetails ? details() : undefined
   }
 }
@@ -89,6 +91,18 @@ function failureFor(rights: CallRights, { quote, ...row }: FailedMessages): Fail
   return row.reason === 'refused'
     ? { ...row, lastError: `${row.lastError.split(' ', 1)[0]} ${HIDDEN_QUOTE}` }
     : row
+}
+
+function streamStats(stream: NodeStream, { applicationOf }: ClusterStats): StreamStats {
+  const { policy, filter, owner, parked, segments, clientIds = [], errorsPerSecond = 0, ...shown } = stream
+  // The leader truncates either list, and release 0.5 sends only the segments.
+  const clients = [...clientIds, ...segments.map(({ clientId }) => clientId)]
+  const applications = [
+    ...new Set(clients.flatMap(client => applicationOf(stream.context, client) ?? []))
+  ].sort()
+  const failingSegments = Math.max(Number(stream.isInError), segments.filter(({ error }) => error).length)
+  const failedEvents = failingSegments + stream.parkedCount
+  return { ...shown, applications, errorsPerSecond, failedEvents }
 }
 
 function streamFor(rights: CallRights, stream: PersistentStreamSummary): PersistentStreamSummary {

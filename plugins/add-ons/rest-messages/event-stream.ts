@@ -45,13 +45,13 @@ export function jsonSse(value: unknown, memory: Reservation, fields = ''): Itera
 }
 
 /**
- * Yields the chunks of each message, for at most `messagesMax` messages. A message is charged only until the next one is requested, so
+ * Yields the chunks of each message, until `isDone` returns true for the number so far. A message is charged only until the next one is requested, so
  * routes must use this instead of `for await`, whose suspended frame would retain the message while it waits for the next one.
  */
 export async function* chunksOfEach(
   messages: AsyncIterable<Buffer>,
   toChunks: (message: Buffer) => Iterable<string> | AsyncIterable<string>,
-  messagesMax = Number.POSITIVE_INFINITY
+  isDone: (count: number) => boolean = () => false
 ): AsyncGenerator<string> {
   const iterator = messages[Symbol.asyncIterator]()
   async function* chunksOfNext(): AsyncGenerator<string, boolean> {
@@ -60,7 +60,7 @@ export async function* chunksOfEach(
     return !done
   }
   try {
-    for (let count = 0; count < messagesMax; count++) if (!(yield* chunksOfNext())) return
+    for (let count = 0; !isDone(count); count++) if (!(yield* chunksOfNext())) return
   } finally {
     await iterator.return?.()
   }

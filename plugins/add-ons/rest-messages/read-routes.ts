@@ -149,7 +149,11 @@ async function* allEvents(request: EventsRequest, clients: Clients, clock: Clock
     return jsonSse(eventJson(fields.message(WithTokenTag.event)), request.memory, id)
   }
   try {
-    yield* chunksOfEach(call(clients, caller, rpcs.EventStore.ListEvents, [message]), toChunks, eventsMax)
+    yield* chunksOfEach(
+      call(clients, caller, rpcs.EventStore.ListEvents, [message]),
+      toChunks,
+      count => count >= eventsMax
+    )
   } finally {
     timer.cancel()
   }

@@ -50,6 +50,7 @@ const HealthReportJson = Type.Object({
       component: Type.Optional(Type.String({ description: 'The health component that reports the problem' })),
       contexts: Type.Array(ContextName),
       nodes: Type.Array(NodeName),
+      subject: Type.Optional(Type.String({ description: 'The stream, event processor or application' })),
       since: EpochMs,
       title: Type.String({ description: 'What is wrong' }),
       meaning: Type.String({ description: 'The cause, and the impact on applications' }),

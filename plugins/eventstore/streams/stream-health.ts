@@ -35,6 +35,7 @@ function problemOf(store: ContextStore, record: StreamRecord): Problem | undefin
     kind,
     severity: 'degraded',
     context: store.name,
+    subject: id,
     isClusterWide: true,
     title: `A persistent stream of ${store.name} ${state}: ${id}`,
     meaning: `Its projections may be out of date. ${meaning}`,

@@ -52,6 +52,7 @@ export function* streamMetrics(store: ContextStore): Iterable<Measurement> {
 /** Limits on the size of the statistics, which nodes exchange every second. */
 const STREAMS_MAX = 500
 const SEGMENTS_MAX = 2000
+const CLIENTS_PER_STREAM_MAX = 10
 const PARKED_PER_STREAM_MAX = 20
 const PARKED_PER_CONTEXT_MAX = 100
 const TEXT_LENGTH_MAX = 300
@@ -80,6 +81,7 @@ export function streamStatistics(stores: readonly ContextStore[]): PersistentStr
       segmentBudget -= segments.length
       const listed = parked.slice(0, Math.min(PARKED_PER_STREAM_MAX, parkedBudget))
       parkedBudget -= listed.length
+      const delivery = calls.deliveries.get(id)
       streams.push({
         context: store.name,
         id,
@@ -88,6 +90,8 @@ export function streamStatistics(stores: readonly ContextStore[]): PersistentStr
         filter: truncate(filter),
         owner,
         clients,
+        clientIds: delivery?.clientIds.slice(0, CLIENTS_PER_STREAM_MAX).map(truncate) ?? [],
+        errorCount: delivery?.errorCount ?? 0,
         segmentCount: segments.length,
         ...progress,
         parkedCount: parked.length,

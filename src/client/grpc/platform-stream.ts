@@ -8,6 +8,7 @@ import { Call } from '../calls/call.js'
 import { Monitor, within } from '../calls/waiting.js'
 import { ConnectionError, MyelinError } from '../errors.js'
 import type { Clock } from '../types.js'
+import { CLIENT_VERSION } from '../version.js'
 import type { ConnectionOptions, NodeConnection } from './node-connection.js'
 
 const MISSED_HEARTBEATS_MAX = 3
@@ -23,9 +24,11 @@ const GOODBYE_TIMEOUT_MS = 1_000
  * the server not to limit this client's queries in progress as it does the connector's.
  */
 const PROTOCOL_VERSION = '4.6.0'
+/** The client's own version follows as build metadata (Semantic Versioning §10), which comparisons ignore. */
+const VERSION = `${PROTOCOL_VERSION}+myelin-client.${CLIENT_VERSION}`
 
 export function identify({ client, tags }: ConnectionOptions): ClientIdentification {
-  return { clientId: client.clientId, componentName: client.name, tags, version: PROTOCOL_VERSION }
+  return { clientId: client.clientId, componentName: client.name, tags, version: VERSION }
 }
 
 /** Registers the client with a node (PlatformService.OpenStream), and closes the connection when the node fails or sends the client away. */

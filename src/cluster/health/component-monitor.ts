@@ -157,6 +157,7 @@ function isReportable(kind: string, declaredKinds: readonly string[]): boolean {
 }
 
 function describe({
+  subject,
   title,
   meaning,
   quote,
@@ -170,6 +171,7 @@ function describe({
   const line = Array.isArray(command) ? command.join(' ') : undefined
   const isPrintable = line !== undefined && printable(line, COMMAND_LENGTH_MAX) === line
   return {
+    ...(subject && { subject: printable(subject, TITLE_LENGTH_MAX) }),
     title: printable(title, TITLE_LENGTH_MAX),
     meaning: printable(meaning, TEXT_LENGTH_MAX),
     ...(quote && { quote: printable(quote, TEXT_LENGTH_MAX), ...(quoteSource && { quoteSource }) }),

@@ -183,7 +183,7 @@ function describeComponentProblem(
   facts: ClusterObservation
 ): Omit<Finding, 'since'> {
   const { component, kind, severity, context, nodes, omitted, isClusterWide } = problem
-  const { title, meaning, remedy, command, commandNode, isCommandOptional } =
+  const { subject, title, meaning, remedy, command, commandNode, isCommandOptional } =
     problem.text ?? describeByKind(problem)
   const node = commandNode ?? (nodes.includes(facts.node) ? facts.node : nodes[0]!)
   const others = omitted ? `. ${omitted} more of this kind ${omitted === 1 ? 'is' : 'are'} not listed` : ''
@@ -193,6 +193,7 @@ function describeComponentProblem(
     component,
     contexts: context === undefined ? [] : [context],
     nodes: isClusterWide ? [] : nodes,
+    ...(subject !== undefined && { subject }),
     title: isClusterWide ? title : `${title} on ${formatList(nodes)}`,
     meaning: `${meaning}${others}`,
     ...remedyFields(

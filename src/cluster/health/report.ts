@@ -14,6 +14,8 @@ export interface Finding {
   readonly contexts: readonly string[]
   /** The nodes that cause the problem. */
   readonly nodes: readonly string[]
+  /** The persistent stream (by id), the event processor or the application that the finding is about. The kind says which. */
+  readonly subject?: string
   /** When this node first saw the problem, in milliseconds since the epoch. */
   readonly since: number
   /** A one-line summary of what is wrong. */

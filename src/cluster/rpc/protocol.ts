@@ -394,7 +394,15 @@ export interface ProblemReport extends Pick<Problem, 'severity' | 'context' | 'i
   /** Absent if the node has too many problems to describe them all. */
   readonly text?: Pick<
     Problem,
-    'title' | 'meaning' | 'quote' | 'quoteSource' | 'remedy' | 'command' | 'commandNode' | 'isCommandOptional'
+    | 'subject'
+    | 'title'
+    | 'meaning'
+    | 'quote'
+    | 'quoteSource'
+    | 'remedy'
+    | 'command'
+    | 'commandNode'
+    | 'isCommandOptional'
   >
   /** The number of further problems with the same component, kind and context that the report leaves out. */
   readonly omitted?: number

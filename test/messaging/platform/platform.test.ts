@@ -23,7 +23,7 @@ t.test("a client's version determines whether it supports heartbeats and reports
   for (const version of ['', 'unknown', '4.2', '4.2.0', '4.1.9', '3.9', '4']) {
     t.equal(supportsHeartbeats(version), false, `${version} does not support heartbeats`)
   }
-  for (const version of ['4.6', '4.6.0', '4.7', '5.0', '2025.2.1'])
+  for (const version of ['4.6', '4.6.0', '4.6.0+myelin-client.1.0.0', '4.7', '5.0', '2025.2.1'])
     t.equal(supportsInstructionResults(version), true, version)
   for (const version of ['', 'x', '4.5.9', '4', '3.9'])
     t.equal(supportsInstructionResults(version), false, version)

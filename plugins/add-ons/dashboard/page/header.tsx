@@ -2,6 +2,7 @@ import { signal } from '@preact/signals'
 import type { State } from '../state.js'
 import { Button } from './components/layout.js'
 import { TimeFormatSelect } from './components/time.js'
+import { chosenContext } from './events/context-select.js'
 import { link } from './route.js'
 import { SECTIONS, shown } from './sections.js'
 
@@ -61,6 +62,7 @@ export function Navigation({ state }: { state: State }) {
     title,
     views: views.filter(({ isOffered }) => isOffered?.(state) ?? true)
   })).filter(({ views }) => views.length > 0)
+  const context = chosenContext(state)
   return (
     <nav id="pages" aria-label="Pages" class={isMenuOpen.value ? 'open' : ''}>
       {sections.map(({ title, views }) => (
@@ -69,7 +71,11 @@ export function Navigation({ state }: { state: State }) {
           <ul aria-label={title}>
             {views.map(view => (
               <li key={view.name}>
-                <a href={link(view.name)} aria-current={view === shown.value && 'page'} onClick={closeMenu}>
+                <a
+                  href={link(view.name, view.hasContext ? { context } : {})}
+                  aria-current={view === shown.value && 'page'}
+                  onClick={closeMenu}
+                >
                   {view.title}
                 </a>
               </li>

@@ -30,6 +30,8 @@ interface ViewEntry {
   readonly isOffered?: (state: State) => boolean
   /** Whether the view needs `State.details`. */
   readonly hasDetails?: boolean
+  /** Whether the view shows one context, which the parameter `context` names. */
+  readonly hasContext?: boolean
 }
 
 const isInitialised = (state: State) => state.isInitialised
@@ -62,9 +64,9 @@ export const SECTIONS: readonly { readonly title?: string; readonly views: reado
   {
     title: 'Event store',
     views: [
-      { name: 'events', title: 'Events', View: Events, isOffered: mayReadEvents },
-      { name: 'search', title: 'Search', View: Search, isOffered: mayReadEvents },
-      { name: 'schedules', title: 'Schedules', View: Schedules, isOffered: mayReadEvents },
+      { name: 'events', title: 'Events', View: Events, isOffered: mayReadEvents, hasContext: true },
+      { name: 'search', title: 'Search', View: Search, isOffered: mayReadEvents, hasContext: true },
+      { name: 'schedules', title: 'Schedules', View: Schedules, isOffered: mayReadEvents, hasContext: true },
       { name: 'processors', title: 'Processors', View: Processors, isOffered: isInitialised },
       { name: 'streams', title: 'Streams', View: Streams, isOffered: isInitialised, hasDetails: true },
       { name: 'erasures', title: 'Erasures', View: Erasures, isOffered: mayListErasures }

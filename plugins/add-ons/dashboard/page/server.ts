@@ -65,8 +65,14 @@ export function useJson<T>(path: string, version?: unknown): { value?: T; error?
   return result
 }
 
-/** Fetches JSON now, after each change, and every few seconds while the tab is visible. A slow response delays the next request. */
-export function usePolledJson<T>(path: string): { value?: T; error?: string } {
+/**
+ * Fetches JSON now, after each change, whenever `version` changes, and every few seconds while the tab is visible. A slow response delays
+ * the next request.
+ */
+export function usePolledJson<T>(
+  path: string,
+  { version = 0, refreshMs = REFRESH_MS } = {}
+): { value?: T; error?: string } {
   const [result, setResult] = useState<{ value?: T; error?: string }>({})
   useEffect(() => {
     const controller = new AbortController()
@@ -76,12 +82,12 @@ export function usePolledJson<T>(path: string): { value?: T; error?: string } {
           value => setResult({ value }),
           (error: Error) => controller.signal.aborted || setResult({ error: error.message })
         )
-        await new Promise(resolve => setTimeout(resolve, REFRESH_MS))
+        await new Promise(resolve => setTimeout(resolve, refreshMs))
       }
     }
     if (!isHidden.value) void poll()
     return () => controller.abort()
-  }, [path, mutations.value, isHidden.value])
+  }, [path, version, mutations.value, isHidden.value])
   return result
 }
 

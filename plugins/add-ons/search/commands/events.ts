@@ -18,7 +18,7 @@ const AGGREGATING = /\b(groupby|count|min|max|avg|sum)\s*\(/i
 const events: NamedCommand = {
   name: 'events',
   group: 'Events',
-  summary: 'show the newest events, the events of an aggregate, or the results of a query',
+  summary: 'show the newest events, the events of an aggregate or a tag, or the results of a query',
   description:
     'The optional argument is a query in the search language (see docs/reference/search-language.md). With -o json, each line is one JSON object with all columns, and long values are not truncated.',
   operands: {
@@ -28,6 +28,11 @@ const events: NamedCommand = {
   options: [
     { flags: '-c, --context <name>', description: 'name of the context (default: default)' },
     { flags: '-a, --aggregate <id>', description: 'show only the events of this aggregate' },
+    {
+      flags: '--tag <key=value>',
+      description: 'show only the events with this DCB tag, or with all of several',
+      isRepeatable: true
+    },
     {
       flags: '--limit <count>',
       description: `show at most this many of the newest rows (default: ${DEFAULT_LIMIT})`
@@ -97,11 +102,19 @@ async function* show(
 function buildQuery(args: ParsedArguments): Record<'stages' | 'limit', string[]> {
   const stages = args.operands.filter(query => query.trim() !== '')
   const aggregate = args.text('aggregate')
-  // The line break prevents a trailing backslash in the id from escaping the closing quote.
-  if (aggregate !== undefined) stages.unshift(`aggregateIdentifier = "${aggregate.replaceAll('"', '\\"')}"\n`)
+  for (const tag of args.values('tag')) {
+    if (!/^[^=]+=/.test(tag)) throw new UsageError('--tag must have the form KEY=VALUE, such as customer=7')
+    stages.unshift(`tags contains ${literal(tag)}`)
+  }
+  if (aggregate !== undefined) stages.unshift(`aggregateIdentifier = ${literal(aggregate)}`)
   const count = args.integer('limit')
   if (count === 0) throw new UsageError('--limit must be a positive integer')
   return { stages, limit: count === undefined ? [] : [`limit(${count})`] }
+}
+
+/** The line break prevents a trailing backslash in the text from escaping the closing quote. */
+function literal(text: string): string {
+  return `"${text.replaceAll('"', '\\"')}"\n`
 }
 
 async function* search(

@@ -28,6 +28,8 @@ export class StreamDelivery {
   readonly leases = new Map<number, Lease>()
   readonly progress: ProgressWriter
   readonly retries: RetryScheduler
+  /** How many errors the clients have reported. */
+  errorCount = 0
   readonly #consumers = new Set<Consumer>()
   /** The desired owner of each segment. */
   #owners: (Consumer | undefined)[] = []

@@ -66,6 +66,10 @@ export interface PersistentStreamSummary extends StreamProgress {
   readonly filter: string
   readonly owner?: string | undefined
   readonly clients: number
+  /** The ids of the first few clients. Absent in release 0.5. */
+  readonly clientIds?: readonly string[]
+  /** How many errors the clients have reported since the stream last had none connected. Absent in release 0.5. */
+  readonly errorCount?: number
   readonly segmentCount: number
   readonly isInError: boolean
   /** Per-segment details. Empty if the leader has too many segments to send. */

@@ -25,7 +25,7 @@ t.test(
       await tab.go('queries')
       await tab.shows(/FindInvoice \S+ reporting in default 2 [\d.]+ (\d) \1 [\d.]+ m?s/)
       await tab.go('applications?name=reporting')
-      await tab.shows(/reporting-1 .*reporting-2 .*Echo \S+ reporting in default 2 [1-9].*ledgers/)
+      await tab.shows(/ledgers.*Echo \S+ reporting in default 2 [1-9].*reporting-1 .*reporting-2 /)
       t.same(await tab.accessibilityViolations(), [])
     })
 

@@ -42,6 +42,29 @@ t.test('the overview', withBrowser(), async t => {
     ])
   })
 
+  await t.test('it tells the problems of applications from those of the cluster', async t => {
+    const { url, administration } = await start(t)
+    administration.form('default')
+    const common = {
+      severity: 'degraded',
+      meaning: 'It is',
+      remedy: 'Fix it',
+      since: 0,
+      contexts: ['default'],
+      nodes: [],
+      actions: []
+    } as const
+    const show = (...all: { kind: string; subject?: string }[]) => {
+      const findings = all.map(finding => ({ ...common, ...finding, title: finding.kind }))
+      administration.health = () => ({ severity: 'degraded', findings })
+    }
+    show({ kind: 'streamAbandoned' })
+    await page.goto(url)
+    await tab.shows(/The cluster is healthy, but a persistent stream needs attention\..*Show the streams/)
+    show({ kind: 'handlerStuck', subject: 'shop' }, { kind: 'quotaLow' })
+    await tab.shows(/Degraded: shop needs attention, and so does the cluster\..*Show shop.*Show default/)
+  })
+
   await t.test('it shows every state of nodes, contexts and changes', async t => {
     const { administration, clock, url } = await start(t)
     administration.form('default')

@@ -92,6 +92,57 @@ t.test('counts waiting messages and errors per name, regardless of the node of t
   )
 })
 
+t.test(
+  'a stream is matched with the clients of its own context, also by a leader of release 0.5',
+  async t => {
+    const administration = stagedCluster()
+    administration.form('north', 'south')
+    const segment = {
+      segment: 0,
+      position: 0,
+      lag: 1,
+      clientId: 'one',
+      error: 'ada@example.org',
+      suspect: undefined
+    }
+    const streams = ['north', 'south'].map(context => ({
+      ...{
+        context,
+        id: 'mails',
+        name: 'mails',
+        policy: '',
+        filter: '',
+        clients: 1,
+        segmentCount: 1,
+        segments: [segment]
+      },
+      ...{ lag: 1, isPaused: false, isStalled: false, isInError: true, parkedCount: 2, parked: [] }
+    }))
+    const clients = ['north', 'south'].map(context => ({
+      context,
+      id: 'one',
+      application: `${context}-app`,
+      node: 'node-2',
+      version: '',
+      tags: {}
+    }))
+    const combined = combineStats(
+      new Map([
+        ['node-1', nodeStats({ streams })],
+        ['node-2', nodeStats({ clients })]
+      ]),
+      []
+    )
+    const sources = { administration, wait: undefined, clock: new ManualClock() }
+    const state = buildUserState(sources, combined, { rights: ALL_RIGHTS, wantsDetails: false })
+    t.match(state.streams, [
+      { applications: { length: 1, 0: 'north-app' }, failedEvents: 3, errorsPerSecond: 0 },
+      { applications: { length: 1, 0: 'south-app' } }
+    ])
+    t.notMatch(JSON.stringify(state), segment.error)
+  }
+)
+
 t.test('the progress of transformations is listed by node name', async t => {
   const administration = stagedCluster()
   administration.form('default')

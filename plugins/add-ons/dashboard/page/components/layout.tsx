@@ -78,9 +78,8 @@ export function NotFound({ what, why, back }: { what: string; why: string; back:
   )
 }
 
-/** The text of an empty table that the demo would fill. `isShown` is false for a table that lists only some of the rows. */
-export function DemoHint({ isShown = true, children }: RenderableProps<{ isShown?: boolean }>) {
-  if (!isShown) return <>{children}</>
+/** The text of an empty table that the demo would fill. */
+export function DemoHint({ children }: { children: ComponentChildren }) {
   return (
     <>
       {children}

@@ -1,7 +1,24 @@
+import { effect, signal } from '@preact/signals'
 import type { State } from '../../state.js'
 import { Select } from '../components/form.js'
 import { NotFound } from '../components/layout.js'
 import { navigate, route } from '../route.js'
+
+const KEY = 'myelin.context'
+/** The context that this tab has shown last. */
+const lastContext = signal(sessionStorage.getItem(KEY) ?? undefined)
+effect(() => {
+  const { view, parameters } = route.value
+  const context = view === 'contexts' ? parameters.name : parameters.context
+  if (context === undefined) return
+  lastContext.value = context
+  sessionStorage.setItem(KEY, context)
+})
+
+/** Returns the context that the navigation leads to: the last one shown, if the user may read its events. */
+export function chosenContext(state: State): string | undefined {
+  return readable(state).find(name => name === lastContext.value)
+}
 
 /**
  * Returns the context named in the URL. Falls back to `default`, then to the first readable context. Returns undefined if the user lacks

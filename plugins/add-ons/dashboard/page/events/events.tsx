@@ -1,18 +1,18 @@
 import { useState } from 'preact/hooks'
-import type { EventPage, State, StoredEvent } from '../../state.js'
+import type { EventPage, State } from '../../state.js'
 import { Field, submittedValues } from '../components/form.js'
-import { Button, DemoHint, ErrorMessage, Heading, TypeName } from '../components/layout.js'
+import { DemoHint, ErrorMessage, Heading, TypeName } from '../components/layout.js'
 import { Table } from '../components/table.js'
 import { isUtc, Time, toDateTimeInputValue } from '../components/time.js'
-import { formatBytes, NO_VALUE, shorten } from '../format.js'
+import { formatBytes } from '../format.js'
 import { encodeQueryString, link, navigate, route } from '../route.js'
 import { useJson } from '../server.js'
 import { ContextNotFound, ContextSelect, selectedContext } from './context-select.js'
+import { Entity } from './entity.js'
 import { EventDetails, relatedLinks } from './event-details.js'
-import { decodeBase64, formatPayload, guessFormat } from './payload-text.js'
+import { PageButtons, pagePath } from './paging.js'
+import { previewOf } from './payload-text.js'
 import { quote } from './query-text.js'
-
-const COUNT = 25
 
 /** Browses the events of a context, an aggregate or a tag in storage order. */
 export function Events({ state }: { state: State }) {
@@ -21,6 +21,20 @@ export function Events({ state }: { state: State }) {
   if (context === undefined) return <ContextNotFound />
   const key = encodeQueryString({ context, aggregate, tag })
   if (at !== undefined) return <EventDetails key={key} context={context} aggregate={aggregate} at={at} />
+  // In a DCB context, an aggregate is only a view of tagged events, and the entity is the tag.
+  const isDcb = state.contexts.some(row => row.name === context && row.dcbContext)
+  const entity = tag ?? (isDcb ? undefined : aggregate)
+  if (entity)
+    return (
+      <>
+        <Heading title={entity} note={`${tag ? 'Tag' : 'Aggregate'} in ${context}`} />
+        <details key={location.hash}>
+          <summary>Find other events</summary>
+          <Filters state={state} />
+        </details>
+        <Entity key={key} context={context} state={state} />
+      </>
+    )
   return (
     <>
       <Heading title="Events" note="Listed in the order in which they were stored." />
@@ -81,35 +95,19 @@ function browse(event: Event): void {
 }
 
 function EventList({ context }: { context: string }) {
-  const { aggregate, tag, token, sequence, since } = route.value.parameters
+  const { aggregate } = route.value.parameters
   const [reloads, setReloads] = useState(0)
-  const query = encodeQueryString({
-    context,
-    aggregate,
-    tag,
-    from: aggregate ? sequence : token,
-    since,
-    count: COUNT
-  })
-  const { value: page, error } = useJson<EventPage>(`internal/dashboard/events?${query}`, reloads)
+  const { value: page, error } = useJson<EventPage>(pagePath(context), reloads)
   if (page === undefined) return error ? <ErrorMessage message={error} /> : <p class="empty">Loading…</p>
-  const { events, firstPosition, lastPosition } = page
-  const first = events[0]?.position ?? lastPosition + 1
-  const { previousPage = first - COUNT, nextPage = first + COUNT } = page
-  const showFrom = (position?: number) =>
-    navigate('events', { context, aggregate, tag, [aggregate ? 'sequence' : 'token']: position })
-  const showNewest = () => {
-    showFrom(undefined)
-    setReloads(reloads + 1)
-  }
+  const { events, lastPosition } = page
   return (
     <Table
-      title={`Events of ${tag ?? aggregate ?? context}`}
+      title={`Events of ${aggregate ?? context}`}
       rows={events}
       textOf={row => String(row.position)}
       isExcerpt
       empty={
-        !aggregate && !tag && lastPosition < 0 ? (
+        !aggregate && lastPosition < 0 ? (
           <DemoHint>This context has no events.</DemoHint>
         ) : (
           'No matching events.'
@@ -118,9 +116,7 @@ function EventList({ context }: { context: string }) {
       columns={[
         {
           title: aggregate ? 'Sequence' : 'Token',
-          cell: row => (
-            <a href={link('events', { context, aggregate, tag, at: row.position })}>{row.position}</a>
-          )
+          cell: row => <a href={link('events', { context, aggregate, at: row.position })}>{row.position}</a>
         },
         { title: 'Time', cell: row => <Time ms={row.timestampMs} /> },
         { title: 'Type', cell: row => <TypeName name={row.type} /> },
@@ -128,25 +124,11 @@ function EventList({ context }: { context: string }) {
           title: events.some(row => row.tags.length > 0) ? 'Tags' : 'Aggregate',
           cell: row => relatedLinks(context, row)
         },
-        { title: 'Payload', kind: 'code', cell: preview },
+        { title: 'Payload', kind: 'code', cell: row => previewOf(row.payloadBase64, 100) },
         { title: 'Size', kind: 'numeric', cell: row => formatBytes(row.payloadBytes) }
       ]}
     >
-      <Button label="Oldest" disabled={first <= firstPosition} onClick={() => showFrom(firstPosition)} />
-      <Button
-        label="Previous"
-        disabled={first <= firstPosition}
-        onClick={() => showFrom(Math.max(firstPosition, previousPage))}
-      />
-      <Button label="Next" disabled={nextPage > lastPosition} onClick={() => showFrom(nextPage)} />
-      <Button label="Newest" onClick={showNewest} />
+      <PageButtons context={context} page={page} onNewest={() => setReloads(reloads + 1)} />
     </Table>
   )
-}
-
-function preview({ payloadBase64 }: StoredEvent): string {
-  const payload = decodeBase64(payloadBase64)
-  return guessFormat(payload) === 'Hex'
-    ? '(binary)'
-    : shorten(formatPayload(payload, 'Text'), 100) || NO_VALUE
 }

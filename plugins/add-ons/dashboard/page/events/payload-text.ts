@@ -1,3 +1,5 @@
+import { NO_VALUE, shorten } from '../format.js'
+
 export const FORMATS = ['JSON', 'XML', 'Text', 'Hex'] as const
 type Format = (typeof FORMATS)[number]
 
@@ -7,6 +9,14 @@ const BYTES_PER_LINE = 16
 
 export function decodeBase64(text: string): Uint8Array {
   return Uint8Array.from(atob(text), character => character.charCodeAt(0))
+}
+
+/** Returns the start of a payload for a list. */
+export function previewOf(base64: string, lengthMax: number): string {
+  const payload = decodeBase64(base64)
+  return guessFormat(payload) === 'Hex'
+    ? '(binary)'
+    : shorten(formatPayload(payload, 'Text'), lengthMax) || NO_VALUE
 }
 
 /** Guesses the format of a payload, which may be truncated anywhere, even in the middle of a character. */

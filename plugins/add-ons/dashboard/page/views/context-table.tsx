@@ -4,6 +4,7 @@ import { Table } from '../components/table.js'
 import { formatAddress, formatBytes, formatCount, formatDuration, NO_VALUE, roleName } from '../format.js'
 import { link } from '../route.js'
 import { processorLink } from './processor-table.js'
+import { streamLink } from './stream-table.js'
 
 export function ContextTable({ state }: { state: State }) {
   return (
@@ -100,14 +101,14 @@ function replicaLag({ roles }: ContextState, state: State) {
     : `${formatCount(slowest.behindEntries, 'entry', 'entries')}, ${formatDuration(slowest.behindMs)}`
 }
 
-function slowestProcessor({ name }: ContextState, { processors }: State) {
-  const [slowest] = processors
+function slowestProcessor({ name }: ContextState, { processors, streams }: State) {
+  const [slowest] = [...processors, ...streams]
     .filter(row => row.context === name && row.lag !== undefined)
     .sort((one, other) => other.lag! - one.lag!)
   if (slowest === undefined) return NO_VALUE
   return (
     <>
-      {processorLink(slowest)}
+      {'id' in slowest ? streamLink(slowest) : processorLink(slowest)}
       <small>{formatCount(slowest.lag!, 'event')} behind</small>
     </>
   )

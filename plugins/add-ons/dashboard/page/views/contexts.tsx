@@ -13,7 +13,7 @@ import {
 } from './context-forms.js'
 import { AdminNodeHint, ContextTable, isDown, MemberList, PendingChange } from './context-table.js'
 import { AddMember, MemberActions } from './member-forms.js'
-import { ProcessorTable } from './processor-table.js'
+import { Consumers } from './stream-table.js'
 import { TransformationTables } from './transformation-tables.js'
 
 const NOT_FOUND_REASON = 'It may have been deleted, or you may lack the role required to view it.'
@@ -117,7 +117,7 @@ function ContextDetails({ context, state }: { context: ContextState; state: Stat
         leader={leader}
         state={state}
       />
-      <ProcessorTable processors={state.processors.filter(row => row.context === name)} />
+      <Consumers state={state} isOwn={row => row.context === name} />
       {context.transformations && <TransformationTables {...context.transformations} />}
       <Table
         title="Properties"

@@ -1,7 +1,8 @@
 import type { Finding, State } from '../../state.js'
 import { Time } from '../components/time.js'
-import { formatCount } from '../format.js'
+import { formatCount, formatNames } from '../format.js'
 import { link } from '../route.js'
+import { isAboutCluster, subjectOf } from './application-findings.js'
 import { canChangeCluster } from './context-forms.js'
 import { ChangeRole } from './member-forms.js'
 import { RemoveNode } from './node-table.js'
@@ -14,7 +15,7 @@ interface FindingProps {
   readonly state: State
 }
 
-/** Summarises in one sentence whether applications can use the cluster. */
+/** Summarises in one sentence whether applications can use the cluster, and whether they have problems of their own. */
 export function HealthSummary({ state }: { state: State }) {
   const { findings } = state.health
   // Prefer a finding about a broken context other than `_admin`, because applications can work without `_admin`.
@@ -23,8 +24,7 @@ export function HealthSummary({ state }: { state: State }) {
       ({ severity, contexts }) => severity === 'broken' && contexts.some(name => name !== '_admin')
     ) ?? findings[0]
   if (worst === undefined) return <>The cluster is healthy.</>
-  if (worst.severity === 'degraded')
-    return <>Degraded: applications are working, but the cluster needs attention.</>
+  if (worst.severity === 'degraded') return <>{describeDegraded(state)}</>
   return (
     <>
       {worst.title}
@@ -32,6 +32,20 @@ export function HealthSummary({ state }: { state: State }) {
       <Time ms={worst.since} isAbsolute />.
     </>
   )
+}
+
+function describeDegraded(state: State): string {
+  const { findings } = state.health
+  const subjects = findings.flatMap(finding => subjectOf(finding, state) ?? [])
+  if (subjects.length === 0) return 'Degraded: applications are working, but the cluster needs attention.'
+  const names = [
+    ...new Set(subjects.flatMap(({ applications, noun }) => (applications.length > 0 ? applications : noun)))
+  ].sort()
+  const who = names.length === 2 ? names.join(' and ') : formatNames(names)
+  const verb = names.length === 1 ? 'needs' : 'need'
+  return findings.some(isAboutCluster)
+    ? `Degraded: ${who} ${verb} attention, and so does the cluster.`
+    : `The cluster is healthy, but ${who} ${verb} attention.`
 }
 
 /** Shows the findings of the given kinds. */
@@ -53,6 +67,7 @@ export function FindingCard({ finding, state }: FindingProps) {
   // A command either comes last, after a colon, or stands in double quotes.
   const [advice, command] = remedy.split(/: (?=myelin [^"]*$)/)
   const parts = advice!.split(/"(myelin [^"]*)"/)
+  const subject = subjectOf(finding, state)
   return (
     <div class={`callout ${severity}`}>
       <div class="heading">
@@ -83,7 +98,12 @@ export function FindingCard({ finding, state }: FindingProps) {
       {command && <pre class="command">{command}</pre>}
       <p class="row">
         {canChangeCluster(state) && <Remedies finding={finding} state={state} />}
-        {contexts.length > 0 && (
+        {subject && (
+          <a class="button" href={subject.href}>
+            Show {subject.page}
+          </a>
+        )}
+        {!subject && contexts.length > 0 && (
           <a
             class="button"
             href={link('contexts', contexts.length === 1 ? { name: contexts[0] } : { contexts: nodes[0] })}

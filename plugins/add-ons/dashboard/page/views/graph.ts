@@ -2,6 +2,7 @@ import type { ContextState, NodeState, Severity, State } from '../../state.js'
 import { formatCount } from '../format.js'
 import { type Application, disconnectedStatus, sum } from '../history.js'
 import { link } from '../route.js'
+import { isAboutCluster } from './application-findings.js'
 
 const BOXES_MAX = 7
 
@@ -97,6 +98,7 @@ function applicationBox(application: Application): GraphNode {
     sum(connections, row => row.instances),
     'instance'
   )
+  if (application.isFailing) return { name, href, note: `${note}, failing`, severity: 'degraded' }
   if (connections.every(row => row.errorsPerSecond === 0)) return { name, href, note, severity: 'works' }
   return { name, href, note: `${note}, errors`, severity: 'degraded' }
 }
@@ -104,7 +106,7 @@ function applicationBox(application: Application): GraphNode {
 function nodeBox({ name, connected }: NodeState, { contexts, health }: State): GraphNode {
   const href = link('settings', { nodes: name })
   if (!connected) return { name, href, note: 'Not connected', severity: 'broken' }
-  const finding = health.findings.find(({ nodes }) => nodes.includes(name))
+  const finding = health.findings.filter(isAboutCluster).find(({ nodes }) => nodes.includes(name))
   if (finding !== undefined) return { name, href, note: 'Needs attention', severity: finding.severity }
   const led = contexts.filter(({ leader }) => leader === name).length
   return {
@@ -124,7 +126,9 @@ function contextBox(
   const otherwise = roles.some(({ node, role }) => role === 'PRIMARY' && down.has(node))
     ? 'degraded'
     : 'works'
-  const severity = health.findings.find(({ contexts }) => contexts.includes(name))?.severity ?? otherwise
+  const severity =
+    health.findings.filter(isAboutCluster).find(({ contexts }) => contexts.includes(name))?.severity ??
+    otherwise
   const size = store === undefined ? 'No stats' : formatCount(store.lastToken - store.firstToken + 1, 'event')
   const content = name === '_admin' ? 'Configuration' : size
   const broken = name === '_admin' ? 'Changes blocked' : 'Appends blocked'

@@ -3,7 +3,7 @@ import { DemoHint, Heading, Status, TypeName, UnresponsiveNodesWarning } from '.
 import { Table } from '../components/table.js'
 import { Time } from '../components/time.js'
 import { formatDuration, formatNumber } from '../format.js'
-import { link, route } from '../route.js'
+import { link } from '../route.js'
 
 const NOTE =
   'Counts cover the currently connected instances. Durations include the time spent queued in the server.'
@@ -84,15 +84,7 @@ export function HandlerTable({ kind, handlers }: HandlerTableProps) {
       title={`${title} handlers`}
       rows={handlers?.filter(row => row.kind === kind) ?? []}
       textOf={row => `${row.name} ${row.application} ${row.context}`}
-      empty={
-        handlers ? (
-          <DemoHint isShown={route.value.view !== 'applications'}>
-            No {kind} handlers are registered.
-          </DemoHint>
-        ) : (
-          'Loading…'
-        )
-      }
+      empty={handlers ? <DemoHint>No {kind} handlers are registered.</DemoHint> : 'Loading…'}
       columns={[
         { title, cell: row => <TypeName name={row.name} /> },
         {

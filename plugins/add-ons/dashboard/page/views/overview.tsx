@@ -45,6 +45,12 @@ export function Overview({ state }: { state: State }) {
           without={briefly(silent, 'node')}
         />
         <RateTile label="Handler errors per second" metric="errors" without={briefly(silent, 'node')} />
+        {state.streams.length > 0 && (
+          <Tile
+            label="Failed events in streams"
+            value={formatNumber(sum(state.streams, row => row.failedEvents))}
+          />
+        )}
       </div>
       <Topology state={state} />
       <NodeTable state={state} />

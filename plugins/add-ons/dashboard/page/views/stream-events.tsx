@@ -1,21 +1,14 @@
-import type { ComponentChildren } from 'preact'
-import type { PersistentStreamSummary } from '../../state.js'
+import type { PersistentStreamSummary, State, UnhandledEvent } from '../../state.js'
 import { DialogButton } from '../components/dialog.js'
-import { TypeName } from '../components/layout.js'
+import { Status, TypeName } from '../components/layout.js'
 import { Table } from '../components/table.js'
 import { NO_VALUE } from '../format.js'
-import { encodeQueryString, link } from '../route.js'
+import { sum } from '../history.js'
+import { encodeQueryString, link, route } from '../route.js'
 import { sendMutation, url } from '../server.js'
+import { streamLink } from './stream-table.js'
 
-interface Props {
-  readonly stream: PersistentStreamSummary
-  readonly maySteer: boolean
-}
-
-type Row = Pick<
-  NonNullable<Props['stream']['parked']>[number],
-  'token' | 'type' | 'segment' | 'attempts' | 'error'
->
+type Row = UnhandledEvent & { readonly context: string }
 
 const EFFECTS = {
   Skip: 'The event is parked, and its segment continues without it. You can retry it later.',
@@ -23,58 +16,124 @@ const EFFECTS = {
   Discard: 'The stream will never deliver the event. It remains in the event store.'
 }
 
-/** Shows the events at which the segments of a stream are stuck, if there are any. */
-export function StuckEvents({ stream, maySteer }: Props) {
-  const rows = stream.segments.flatMap(row => (row.suspect ? { ...row, ...row.suspect } : []))
-  const action = (row: (typeof rows)[number]) =>
-    row.isIsolated ? maySteer && button('Skip', stream, row) : 'Or a later event of its batch'
-  return rows.length === 0 ? null : eventTable('Stuck at', stream, rows, action)
-}
-
-/** Shows the first parked events of a stream, if there are any. */
-export function ParkedEvents({ stream, maySteer }: Props) {
-  const { parked, parkedCount } = stream
-  const title = `Parked events${parked.length < parkedCount ? ` (${parked.length} of ${parkedCount})` : ''}`
-  const actions = (row: (typeof parked)[number]) => (
-    <div class="row">
-      {row.isRetrying ? 'Retrying…' : maySteer && button('Retry', stream, row)}
-      {maySteer && button('Discard', stream, row)}
-    </div>
+/** Shows the events at which a stream is stuck, and the first ones that it has parked. */
+export function StreamEvents({ stream, state }: { stream: PersistentStreamSummary; state: State }) {
+  return (
+    <>
+      <UnhandledTable title="Stuck at" rows={stuckEvents(stream)} state={state} />
+      <UnhandledTable
+        title="Parked events"
+        rows={parkedEvents(stream)}
+        count={stream.parkedCount}
+        state={state}
+      />
+    </>
   )
-  return parkedCount === 0 ? null : eventTable(title, stream, parked, actions)
 }
 
-function eventTable<R extends Row>(
-  title: string,
-  { context }: Props['stream'],
-  rows: readonly R[],
-  actions: (row: R) => ComponentChildren
-) {
+/** Shows the stuck and the parked events of several streams in one table. */
+export function UnhandledEvents({
+  streams,
+  state
+}: {
+  streams: readonly PersistentStreamSummary[]
+  state: State
+}) {
+  const stuck = streams.flatMap(stuckEvents)
+  const count = stuck.length + sum(streams, stream => stream.parkedCount)
+  return (
+    <UnhandledTable
+      title="Unhandled events"
+      rows={[...stuck, ...streams.flatMap(parkedEvents)]}
+      count={count}
+      state={state}
+    />
+  )
+}
+
+function stuckEvents({ id: stream, context, segments }: PersistentStreamSummary): Row[] {
+  return segments.flatMap(({ segment, error, suspect }) =>
+    suspect ? { ...suspect, state: 'stuck', stream, context, segment, error } : []
+  )
+}
+
+function parkedEvents({ id: stream, context, parked }: PersistentStreamSummary): Row[] {
+  return parked.map(event => ({ ...event, state: 'parked', stream, context }))
+}
+
+interface UnhandledTableProps {
+  readonly title: string
+  readonly rows: readonly Row[]
+  /** The number of events, of which `rows` may be only the first. */
+  readonly count?: number
+  readonly state: State
+}
+
+/** Lists unhandled events with the actions that the user may take. Shows nothing if there are none. */
+export function UnhandledTable({ title, rows, count = rows.length, state }: UnhandledTableProps) {
+  if (count === 0) return null
+  const maySteer = (row: Row) => state.contexts.some(({ name, maySteer }) => name === row.context && maySteer)
   return (
     <Table
       title={title}
+      status={rows.length < count ? `The first of ${count}. List all with myelin streams.` : ''}
       rows={rows}
-      textOf={row => `${row.token} ${row.segment} ${row.type}`}
-      empty="The context has too many to show here. Use myelin streams to list them."
+      textOf={row => `${row.token} ${row.type} ${row.stream} ${row.context} ${row.state} ${row.segment}`}
+      empty="The context has too many to show here."
       columns={[
-        { title: 'Event', cell: ({ token }) => <a href={link('events', { context, at: token })}>{token}</a> },
+        {
+          title: 'Event',
+          cell: ({ context, token }) => <a href={link('events', { context, at: token })}>{token}</a>
+        },
         { title: 'Type', cell: row => <TypeName name={row.type} /> },
-        { title: 'Segment', cell: row => row.segment },
+        route.value.view === 'streams'
+          ? { title: 'Segment', cell: row => row.segment }
+          : {
+              title: 'Stream',
+              cell: ({ stream, context }) => (
+                <>
+                  {streamLink({ id: stream, name: stream, context })}
+                  <small>in {context}</small>
+                </>
+              )
+            },
         { title: 'Attempts', cell: row => row.attempts || NO_VALUE },
+        { title: 'State', cell: row => <UnhandledStatus event={row} /> },
         { title: 'Error', cell: row => row.error || "None reported. See the application's log." },
-        { title: 'Actions', cell: actions }
+        rows.some(maySteer) && {
+          title: 'Actions',
+          kind: 'actions',
+          cell: row => maySteer(row) && actions(row)
+        }
       ]}
     />
   )
 }
 
-function button(action: keyof typeof EFFECTS, { id, context }: Props['stream'], { token, segment }: Row) {
-  const path = url`internal/persistent-streams/${id}/${action.toLowerCase()}`
+/** Says what an unhandled event is waiting for. */
+export function UnhandledStatus({ event }: { event: UnhandledEvent }) {
+  if (event.state === 'stuck')
+    return <Status is="broken">{event.isIsolated ? 'Stuck' : 'Stuck here or later in its batch'}</Status>
+  return <Status is="degraded">{event.isRetrying ? 'Retrying…' : 'Parked'}</Status>
+}
+
+function actions(row: Row) {
+  if (row.state === 'stuck') return row.isIsolated && button('Skip', row)
+  return (
+    <>
+      {!row.isRetrying && button('Retry', row)}
+      {button('Discard', row)}
+    </>
+  )
+}
+
+function button(action: keyof typeof EFFECTS, { stream, context, token, segment }: Row) {
+  const path = url`internal/persistent-streams/${stream}/${action.toLowerCase()}`
   const query = encodeQueryString({ context, event: token, segment: action === 'Skip' ? segment : undefined })
   return (
     <DialogButton
       label={action}
-      title={`${action} event ${token}`}
+      title={`${action} event ${token} in ${stream}`}
       submit={`${action} event`}
       run={() => sendMutation('POST', `${path}?${query}`)}
     >

@@ -1,34 +1,32 @@
 import type { PersistentStreamSummary, State } from '../../state.js'
 import { DialogButton } from '../components/dialog.js'
 import { Field } from '../components/form.js'
-import {
-  DemoHint,
-  DescriptionList,
-  Heading,
-  NotFound,
-  Status,
-  UnresponsiveNodesWarning
-} from '../components/layout.js'
+import { DescriptionList, Heading, NotFound, UnresponsiveNodesWarning } from '../components/layout.js'
 import { Table } from '../components/table.js'
 import { formatDuration, formatNumber, NO_VALUE } from '../format.js'
-import { encodeQueryString, link, route } from '../route.js'
+import { encodeQueryString, route } from '../route.js'
 import { sendMutation, url } from '../server.js'
-import { ParkedEvents, StuckEvents } from './stream-events.js'
+import { StreamEvents } from './stream-events.js'
+import { applicationLinks, StreamStatus, StreamTable } from './stream-table.js'
 
 /** Shows all persistent streams, or the one named in the URL. */
 export function Streams({ state }: { state: State }) {
   const { name, context } = route.value.parameters
-  const streams = state.details?.streams
-  if (name === undefined || streams === undefined)
+  if (name === undefined)
     return (
       <>
-        <Heading title="Persistent streams" note="Event streams whose progress is tracked by the server." />
+        <Heading
+          title="Persistent streams"
+          note="Projections, subscriptions and processes whose progress is tracked by the server."
+        />
         <UnresponsiveNodesWarning state={state} />
-        <StreamTable streams={streams} />
+        <StreamTable streams={state.streams} />
       </>
     )
-  const stream = streams.find(row => row.id === name && row.context === context)
-  if (stream === undefined)
+  if (state.details === undefined) return <p class="empty">Loading…</p>
+  const isNamed = (row: { id: string; context: string }) => row.id === name && row.context === context
+  const [stream, stats] = [state.details.streams.find(isNamed), state.streams.find(isNamed)]
+  if (stream === undefined || stats === undefined)
     return (
       <NotFound
         what={`Persistent stream ${name}`}
@@ -50,7 +48,8 @@ export function Streams({ state }: { state: State }) {
       )}
       <DescriptionList
         items={[
-          ['State', statusOf(stream)],
+          ['State', <StreamStatus key="state" stream={stats} />],
+          ['Application', applicationLinks(stats)],
           ['Events behind', formatNumber(stream.lag)],
           ['Time behind', formatDuration(stream.lagMs)],
           ['Last advanced', advancedAtMs ? `${formatDuration(state.nowMs - advancedAtMs)} ago` : NO_VALUE],
@@ -59,8 +58,7 @@ export function Streams({ state }: { state: State }) {
           ['Filter', stream.filter || 'All events']
         ]}
       />
-      <StuckEvents stream={stream} maySteer={maySteer} />
-      <ParkedEvents stream={stream} maySteer={maySteer} />
+      <StreamEvents stream={stream} state={state} />
       <Table
         title="Segments"
         rows={stream.segments}
@@ -75,30 +73,6 @@ export function Streams({ state }: { state: State }) {
         ]}
       />
     </>
-  )
-}
-
-function StreamTable({ streams }: { streams: readonly PersistentStreamSummary[] | undefined }) {
-  return (
-    <Table
-      title="Streams"
-      rows={streams ?? []}
-      textOf={row => `${row.id} ${row.name} ${row.context}`}
-      empty={streams ? <DemoHint>No application has created a persistent stream.</DemoHint> : 'Loading…'}
-      columns={[
-        {
-          title: 'Stream',
-          cell: ({ id, name, context }) => <a href={link('streams', { name: id, context })}>{name}</a>
-        },
-        { title: 'Context', cell: row => row.context },
-        { title: 'State', cell: statusOf },
-        { title: 'Clients', kind: 'numeric', cell: row => formatNumber(row.clients) },
-        { title: 'Segments', kind: 'numeric', cell: row => formatNumber(row.segmentCount) },
-        { title: 'Events behind', value: row => row.lag },
-        { title: 'Time behind', kind: 'numeric', cell: row => formatDuration(row.lagMs) },
-        { title: 'Parked', kind: 'numeric', cell: row => formatNumber(row.parkedCount) }
-      ]}
-    />
   )
 }
 
@@ -171,11 +145,4 @@ function StreamActions({
       </DialogButton>
     </>
   )
-}
-
-function statusOf({ isInError, isPaused, isStalled, clients }: PersistentStreamSummary) {
-  if (isPaused) return <span class="muted">Paused</span>
-  if (isInError) return <Status is="broken">Error</Status>
-  if (isStalled && clients > 0) return <Status is="broken">Stalled</Status>
-  return clients === 0 ? <Status is="degraded">No client</Status> : <Status is="works">Running</Status>
 }
