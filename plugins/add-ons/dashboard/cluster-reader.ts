@@ -14,11 +14,11 @@ import {
   type Interception,
   ServerError
 } from '../../../src/wire/index.js'
+import { readUnhandled } from './entity-events.js'
 import { type PageRequest, readPage } from './event-pages.js'
 import { createNodeStatsReader, type NodeStats, type StatsSources } from './node-stats.js'
 import { readRelated } from './related-events.js'
 import type { EventPage } from './state.js'
-import { readUnhandled } from './unhandled-events.js'
 
 const STATS = defineRpc<object, NodeStats>('/myelin.Dashboard/Figures', { timeoutMs: 900 })
 const eventsRpc = (name: string) =>

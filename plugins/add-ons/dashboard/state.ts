@@ -6,7 +6,7 @@ import type { FindingKind } from '../../../src/cluster/health/finding-kinds.js'
 import type { Finding, HealthReport, Severity } from '../../../src/cluster/health/report.js'
 import type { NodeInfo } from '../../../src/cluster/metadata/node-info.js'
 import type {
-  ParkedEvent,
+  ParkedStatus,
   PersistentStreamSummary,
   Suspect
 } from '../../../src/eventstore/features/streams/stream-summary.js'
@@ -186,13 +186,13 @@ export interface StreamStats
   /** The applications that have the stream open, on whichever node. */
   readonly applications: readonly string[]
   readonly errorsPerSecond: number
-  /** The number of events at which a segment fails, or that are parked. */
+  /** The number of events at which a segment fails, or that are parked after a failure. */
   readonly failedEvents: number
 }
 
 /** An event that a persistent stream has parked, or at which one of its segments is stuck. */
 export type UnhandledEvent = { readonly stream: string } & (
-  | (ParkedEvent & { readonly state: 'parked' })
+  | (ParkedStatus & { readonly state: 'parked' })
   | (Suspect & { readonly state: 'stuck'; readonly segment: number; readonly error: string })
 )
 

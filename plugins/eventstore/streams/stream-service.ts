@@ -246,6 +246,7 @@ export class OpenStreamCall implements StreamListener {
   readonly #memory: StreamMemory
   #joining: Promise<void> | undefined
   #consumer: Consumer | undefined
+  #delivery: { errorCount: number } | undefined
   #isClosed = false
 
   constructor(
@@ -293,6 +294,7 @@ export class OpenStreamCall implements StreamListener {
       consumer?.acknowledge(request.value.segment, request.value.position)
     else if (request?.$case === 'error') {
       const { segment, error, suspect, nextAttempt, declines } = request.value
+      if (this.#delivery && error !== '') this.#delivery.errorCount++
       consumer?.reportError(segment, error, suspect, nextAttempt)
       if (declines) consumer?.decline()
     } else if (request?.$case === 'seek') {
@@ -344,6 +346,7 @@ export class OpenStreamCall implements StreamListener {
       batchSent: () => this.#memory.batchSent(),
       end: error => this.#end(error)
     })
+    this.#delivery = streams.deliveries.get(streamId)
     if (confirms) this.#consumer.send(encodeMessage(StreamSignal, { segment: -1, type: undefined }))
   }
 

@@ -79,7 +79,10 @@ export function streamStatistics(stores: readonly ContextStore[]): PersistentStr
     } of calls.statuses()) {
       if (streams.length === STREAMS_MAX) return streams
       segmentBudget -= segments.length
-      const listed = parked.slice(0, Math.min(PARKED_PER_STREAM_MAX, parkedBudget))
+      const failed = parked.filter(({ behind }) => behind === undefined)
+      const listed = [...failed, ...parked.filter(({ behind }) => behind !== undefined)]
+        .slice(0, Math.min(PARKED_PER_STREAM_MAX, parkedBudget))
+        .sort((one, other) => one.token - other.token)
       parkedBudget -= listed.length
       const delivery = calls.deliveries.get(id)
       streams.push({
@@ -95,6 +98,8 @@ export function streamStatistics(stores: readonly ContextStore[]): PersistentStr
         segmentCount: segments.length,
         ...progress,
         parkedCount: parked.length,
+        retryCount: failed.filter(({ retryAtMs }) => retryAtMs !== undefined).length,
+        behindCount: parked.length - failed.length,
         parked: listed,
         isInError: segments.some(({ error }) => error !== ''),
         segments:

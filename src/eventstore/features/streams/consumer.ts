@@ -33,7 +33,6 @@ interface JoinedStream {
   readonly leases: ReadonlyMap<number, Lease>
   readonly progress: Pick<ProgressWriter, 'report' | 'reportSeek' | 'reportStall' | 'flush'>
   readonly retries: Pick<RetryScheduler, 'parkFailed'>
-  errorCount: number
   wake(): void
   advanced(): void
   reconcile(): void
@@ -130,7 +129,6 @@ export class Consumer implements LeaseHolder {
     const lease = this.#leaseOf(segment)
     if (lease === undefined) return
     const { progress } = this.delivery
-    if (error !== '') this.delivery.errorCount++
     if (suspect !== undefined) lease.nameSuspect(suspect, error !== '')
     if (lease.isRetrying && error !== '') {
       lease.retry!.error ??= retainedText(error, PARKED_ERROR_BYTES_MAX)

@@ -75,6 +75,10 @@ export interface PersistentStreamSummary extends StreamProgress {
   /** Per-segment details. Empty if the leader has too many segments to send. */
   readonly segments: readonly SegmentStatus[]
   readonly parkedCount: number
-  /** The first few parked events. */
+  /** How many of the parked events have failed and will be retried at a set time. Absent in release 0.5. */
+  readonly retryCount?: number
+  /** How many of the parked events wait behind another. Absent in release 0.5. */
+  readonly behindCount?: number
+  /** A few of the parked events, by token. Those that wait behind another are the first to be left out. */
   readonly parked: readonly ParkedStatus[]
 }

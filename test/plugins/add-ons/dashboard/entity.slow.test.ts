@@ -1,6 +1,8 @@
 import t from 'tap'
-import type { EventPage } from '../../../../plugins/add-ons/dashboard/state.js'
+import { z } from 'zod'
+import type { EventPage, State } from '../../../../plugins/add-ons/dashboard/state.js'
 import type { SchedulesJson } from '../../../../src/api/index.js'
+import { defineEvent, defineSubscription } from '../../../../src/client/entry.js'
 import type { NewEvent } from '../../../../src/client/index.js'
 import { range } from '../../../client/support/helpers.js'
 import { testServer } from '../../../support/test-server.js'
@@ -75,3 +77,21 @@ for (const [kind, entity] of Object.entries(ENTITIES))
       }
     )
   })
+
+t.test("the events that wait behind one entity's failure do not hide another's", async t => {
+  const server = await testServer(t, { dcb: true })
+  const { events } = server.client
+  const Changed = defineEvent('Changed', { schema: z.string(), tags: order => ({ order }) })
+  await events.append([...range(25).map(() => Changed('a')), Changed('b')])
+  const failing = defineSubscription('mails', { policy: { tag: 'order' }, retry: { delay: '1h' } })
+  await events.start(failing.on(Changed, () => Promise.reject(new Error('No mailbox'))))
+  const read = async () =>
+    (await (await fetch(`${server.url}/internal/dashboard/state?details=true`)).json()) as State
+  await until('all are parked', async () => (await read()).streams[0]?.parkedCount === 26)
+  const { streams, details } = await read()
+  t.match(streams, [{ failedEvents: 2, retryCount: 2, behindCount: 24, errorCount: 2 }])
+  t.same(
+    details!.streams[0]!.parked.map(({ token }) => token),
+    [...range(19), 25]
+  )
+})

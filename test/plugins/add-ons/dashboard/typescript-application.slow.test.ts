@@ -46,19 +46,27 @@ t.test('the dashboard explains a TypeScript application whose handlers fail', wi
     const send = ({ patient }: { patient: string }) => {
       if (isMailboxFull && context === 'north' && patient === 'bob') throw new Error('The mailbox is full')
     }
-    await events.start(defineSubscription('mails').on(Booked, send))
-    await events.start(defineSubscription('invoices', { parkWhen: () => true }).on(Paid, send))
+    const policy = { tag: 'patient' } as const
+    await events.start(
+      defineSubscription('mails', { policy, retry: { delay: '30m' } })
+        .on(Booked, send)
+        .on(Paid, send)
+    )
+    await events.start(defineSubscription('invoices', { policy, retry: { attempts: 1 } }).on(Paid, send))
   }
 
   await t.test('the overview blames the application, counts its errors, and leads to the stream', async t => {
     await page.goto(cluster.server('store').url)
     await tab.shows(/The cluster is healthy, but clinic needs attention\..*Failed events in streams 2 /)
+    // A rate needs two readings, and then a failure.
+    await tab.shows('Handler errors per second 0 ')
+    await cluster.succeed('store', 'streams', 'retry', 'mails', '-c', 'north', '--event', '2')
     await tab.shows(/Handler errors per second (0\.\d|[1-9])/)
     await tab.shows(/clinic Failing 2 failed events north, south relay /)
     t.notMatch(await page.getByLabel('Topology').textContent(), /degraded/)
     await follow('Show mails')
     await tab.shows(
-      /Persistent stream mails in north.*Application clinic.*Stuck at.* 2 Booked .*mailbox is full/
+      /Persistent stream mails in north.*Application clinic.* 2 Booked 0 2 Retry in \d+ min, attempt 3 .*mailbox is full.* 3 Paid 0 – Waits behind 2 – Discard/
     )
   })
 
@@ -67,9 +75,9 @@ t.test('the dashboard explains a TypeScript application whose handlers fail', wi
     async t => {
       await follow('clinic')
       await tab.shows(
-        /Unhandled events 2 .* 2 Booked mails in north \d+ Stuck .* 3 Paid invoices in north 1 Parked /
+        /Unhandled events 3 .* 3 Paid invoices in north 1 Parked .* 2 Booked mails in north 2 Retry in /
       )
-      await tab.shows(/Streams 4 .*mails clinic in north Error .*mails clinic in south Running /)
+      await tab.shows(/Streams 4 .*mails clinic in north Retrying .*mails clinic in south Running /)
       await tab.shows(`myelin-client ${version}`)
       t.equal(await page.locator('.empty').count(), 0)
       t.same(await tab.accessibilityViolations(), [])
@@ -82,12 +90,14 @@ t.test('the dashboard explains a TypeScript application whose handlers fail', wi
     t.notMatch(await tab.text(), /Unhandled|bob/)
     await tab.go('events?context=north&tag=patient=bob')
     await tab.shows(
-      /Unhandled events 2 .*mailbox is full.*In 8\d min .* remind\/bob .*Stuck in mails .*Parked in invoices/
+      /Unhandled events 3 .*mailbox is full.*In 8\d min .* remind\/bob .*mails: Retry in .*invoices: Parked mails: Waits behind 2/
     )
     t.same(await tab.accessibilityViolations(), [])
     isMailboxFull = false
-    await tab.button('Retry').click()
-    await tab.submit('Retry event')
+    for (const row of [/Booked mails/, /Paid invoices/]) {
+      await page.getByRole('row', { name: row }).getByRole('button', { name: 'Retry' }).click()
+      await tab.submit('Retry event')
+    }
     await tab.shows(/Find other events Pending deadlines/)
   })
 

@@ -43,7 +43,7 @@ export function Entity({ context, state }: Props) {
             />
           )}
           <Deadlines context={context} state={state} lastPosition={page.lastPosition} />
-          <Timeline context={context} page={page} />
+          <Timeline context={context} page={page} nowMs={state.nowMs} />
         </>
       )}
     </Loaded>
@@ -105,7 +105,7 @@ function Deadlines({ context, state, lastPosition }: Props & { lastPosition: num
   )
 }
 
-function Timeline({ context, page }: { context: string; page: EventPage }) {
+function Timeline({ context, page, nowMs }: { context: string; page: EventPage; nowMs: number }) {
   const { tag, aggregate } = route.value.parameters
   const { events, unhandled } = page
   // The events of an aggregate have no tokens.
@@ -148,7 +148,7 @@ function Timeline({ context, page }: { context: string; page: EventPage }) {
                   <code class="muted">{previewOf(event.payloadBase64, PREVIEW_LENGTH_MAX)}</code>
                   {waiting.map(row => (
                     <p key={`${row.stream} ${row.state}`}>
-                      <UnhandledStatus event={row} /> in {row.stream}
+                      {row.stream}: <UnhandledStatus event={row} nowMs={nowMs} />
                     </p>
                   ))}
                 </div>

@@ -1,8 +1,9 @@
 import type { PersistentStreamSummary, State, UnhandledEvent } from '../../state.js'
+import { parkedEvents, stuckEvents } from '../../unhandled-events.js'
 import { DialogButton } from '../components/dialog.js'
 import { Status, TypeName } from '../components/layout.js'
 import { Table } from '../components/table.js'
-import { NO_VALUE } from '../format.js'
+import { formatDuration, NO_VALUE } from '../format.js'
 import { sum } from '../history.js'
 import { encodeQueryString, link, route } from '../route.js'
 import { sendMutation, url } from '../server.js'
@@ -12,18 +13,20 @@ type Row = UnhandledEvent & { readonly context: string }
 
 const EFFECTS = {
   Skip: 'The event is parked, and its segment continues without it. You can retry it later.',
-  Retry: 'The event is delivered again, out of order. If it fails, it stays parked.',
-  Discard: 'The stream will never deliver the event. It remains in the event store.'
+  Retry:
+    'The event is delivered again now, even if later ones have been handled. Any that wait behind it follow once it succeeds.',
+  Discard:
+    'The stream will never deliver the event, and any that wait behind it go on. It remains in the event store.'
 }
 
-/** Shows the events at which a stream is stuck, and the first ones that it has parked. */
+/** Shows the events at which a stream is stuck, and some of those that it has parked. */
 export function StreamEvents({ stream, state }: { stream: PersistentStreamSummary; state: State }) {
   return (
     <>
-      <UnhandledTable title="Stuck at" rows={stuckEvents(stream)} state={state} />
+      <UnhandledTable title="Stuck at" rows={rowsOf([stream], stuckEvents)} state={state} />
       <UnhandledTable
-        title="Parked events"
-        rows={parkedEvents(stream)}
+        title="Parked and waiting events"
+        rows={rowsOf([stream], parkedEvents)}
         count={stream.parkedCount}
         state={state}
       />
@@ -39,32 +42,26 @@ export function UnhandledEvents({
   streams: readonly PersistentStreamSummary[]
   state: State
 }) {
-  const stuck = streams.flatMap(stuckEvents)
+  const stuck = rowsOf(streams, stuckEvents)
   const count = stuck.length + sum(streams, stream => stream.parkedCount)
   return (
     <UnhandledTable
       title="Unhandled events"
-      rows={[...stuck, ...streams.flatMap(parkedEvents)]}
+      rows={[...stuck, ...rowsOf(streams, parkedEvents)]}
       count={count}
       state={state}
     />
   )
 }
 
-function stuckEvents({ id: stream, context, segments }: PersistentStreamSummary): Row[] {
-  return segments.flatMap(({ segment, error, suspect }) =>
-    suspect ? { ...suspect, state: 'stuck', stream, context, segment, error } : []
-  )
-}
-
-function parkedEvents({ id: stream, context, parked }: PersistentStreamSummary): Row[] {
-  return parked.map(event => ({ ...event, state: 'parked', stream, context }))
+function rowsOf(streams: readonly PersistentStreamSummary[], eventsOf: typeof stuckEvents): Row[] {
+  return streams.flatMap(stream => eventsOf(stream).map(event => ({ ...event, context: stream.context })))
 }
 
 interface UnhandledTableProps {
   readonly title: string
   readonly rows: readonly Row[]
-  /** The number of events, of which `rows` may be only the first. */
+  /** The number of events, of which `rows` may be only some. */
   readonly count?: number
   readonly state: State
 }
@@ -76,7 +73,7 @@ export function UnhandledTable({ title, rows, count = rows.length, state }: Unha
   return (
     <Table
       title={title}
-      status={rows.length < count ? `The first of ${count}. List all with myelin streams.` : ''}
+      status={rows.length < count ? `Only some of ${count}. List all with myelin streams.` : ''}
       rows={rows}
       textOf={row => `${row.token} ${row.type} ${row.stream} ${row.context} ${row.state} ${row.segment}`}
       empty="The context has too many to show here."
@@ -98,8 +95,16 @@ export function UnhandledTable({ title, rows, count = rows.length, state }: Unha
               )
             },
         { title: 'Attempts', cell: row => row.attempts || NO_VALUE },
-        { title: 'State', cell: row => <UnhandledStatus event={row} /> },
-        { title: 'Error', cell: row => row.error || "None reported. See the application's log." },
+        {
+          title: 'State',
+          cell: row => (
+            <>
+              <UnhandledStatus event={row} nowMs={state.nowMs} />
+              {row.state === 'parked' && row.stopsSegment && <small>Its segment waits for it</small>}
+            </>
+          )
+        },
+        { title: 'Error', cell: errorOf },
         rows.some(maySteer) && {
           title: 'Actions',
           kind: 'actions',
@@ -111,17 +116,29 @@ export function UnhandledTable({ title, rows, count = rows.length, state }: Unha
 }
 
 /** Says what an unhandled event is waiting for. */
-export function UnhandledStatus({ event }: { event: UnhandledEvent }) {
+export function UnhandledStatus({ event, nowMs }: { event: UnhandledEvent; nowMs: number }) {
   if (event.state === 'stuck')
     return <Status is="broken">{event.isIsolated ? 'Stuck' : 'Stuck here or later in its batch'}</Status>
-  return <Status is="degraded">{event.isRetrying ? 'Retrying…' : 'Parked'}</Status>
+  const { behind, isRetrying, retryAtMs = 0, attempts } = event
+  if (behind !== undefined) return <span class="muted">Waits behind {behind}</span>
+  if (!isRetrying) return <Status is="broken">Parked</Status>
+  const when =
+    retryAtMs > nowMs
+      ? `Retry in ${formatDuration(Math.ceil((retryAtMs - nowMs) / 1000) * 1000)}`
+      : 'Retrying'
+  return <Status is="degraded">{attempts > 0 ? `${when}, attempt ${attempts + 1}` : when}</Status>
+}
+
+function errorOf(row: Row): string {
+  const hasFailed = row.state === 'stuck' || !row.isRetrying || row.attempts > 0
+  return row.error || (hasFailed ? "None reported. See the application's log." : NO_VALUE)
 }
 
 function actions(row: Row) {
   if (row.state === 'stuck') return row.isIsolated && button('Skip', row)
   return (
     <>
-      {!row.isRetrying && button('Retry', row)}
+      {(!row.isRetrying || row.retryAtMs !== undefined) && button('Retry', row)}
       {button('Discard', row)}
     </>
   )

@@ -48,7 +48,11 @@ export function StreamTable({ streams, note = '' }: { streams: readonly StreamSt
         { title: 'Segments', kind: 'numeric', cell: row => formatNumber(row.segmentCount) },
         { title: 'Events behind', value: row => row.lag },
         { title: 'Time behind', kind: 'numeric', cell: row => formatDuration(row.lagMs) },
-        { title: 'Failed events', value: row => row.failedEvents }
+        { title: 'Failed events', value: row => row.failedEvents },
+        streams.some(row => row.behindCount) && {
+          title: 'Waiting behind them',
+          value: row => row.behindCount
+        }
       ]}
     />
   )
@@ -69,10 +73,12 @@ export function applicationLinks({ applications }: StreamStats) {
 }
 
 export function StreamStatus({ stream }: { stream: StreamStats }) {
-  const { isInError, isPaused, isStalled, clients, parkedCount } = stream
+  const { isInError, isPaused, isStalled, clients, parkedCount, retryCount } = stream
   if (isPaused) return <span class="muted">Paused</span>
   if (isInError) return <Status is="broken">Error</Status>
   if (clients === 0) return <Status is="degraded">No client</Status>
+  // A segment that waits for a retry is stalled too.
+  if (retryCount) return <Status is="degraded">Retrying</Status>
   if (isStalled) return <Status is="broken">Stalled</Status>
-  return parkedCount > 0 ? <Status is="degraded">Parked events</Status> : <Status is="works">Running</Status>
+  return parkedCount > 0 ? <Status is="broken">Parked events</Status> : <Status is="works">Running</Status>
 }
