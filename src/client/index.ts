@@ -14,6 +14,7 @@ export {
   Rejection,
   UnavailableError
 } from './errors.js'
+export type { Party } from './events/blame.js'
 export type { RetryOptions } from './events/retry-policy.js'
 export { withCorrelationId } from './middleware/causation.js'
 export { Erased, Shredded } from './model/erasure-events.js'
@@ -35,7 +36,7 @@ export {
   type States
 } from './model/state.js'
 export * from './projections/definition.js'
-export { postgres } from './projections/postgres.js'
+export { type PostgresOptions, postgres } from './projections/postgres.js'
 export { sqlite } from './projections/sqlite.js'
 export type { ProjectionStore } from './projections/store.js'
 export type * from './types.js'

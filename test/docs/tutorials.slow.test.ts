@@ -12,7 +12,10 @@ const options = { skip: missingProgram('curl') ?? false }
 
 t.test('the commands in the README work as shown', options, async t => {
   const directory = testDirectory(t)
-  const server = await ServerProcess.start({ directory })
+  const server = await ServerProcess.start({
+    directory,
+    properties: { 'axoniq.axonserver.standalone-dcb': 'true' }
+  })
   t.teardown(() => server.stop())
   const localise = (text: string) => text.replaceAll('8024', `${server.httpPort}`)
   await t.resolves(new Walkthrough('../README.md', { directory, localise }).finish())

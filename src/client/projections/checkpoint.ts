@@ -16,6 +16,10 @@ export interface Checkpoint {
   markers: number[][]
   /** The hashes of the events that were skipped because they were parked, by position. */
   readonly skipped: Record<number, number>
+  /** How many transactions have applied events. Absent until one has. */
+  commits?: number
+  /** The first position of a batch whose writes may have been committed without this checkpoint. Nothing is applied any more. */
+  inDoubtFrom?: number
 }
 
 export interface LinkedEvent {

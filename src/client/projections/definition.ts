@@ -20,14 +20,17 @@ export interface ProjectionOptions<Transaction, TagKey = string>
   readonly store: ProjectionStore<Transaction>
   /** Each version is built from the first event, and needs tables of its own. Defaults to 1. */
   readonly version?: number | undefined
-  /** Creates the tables. It runs on one instance, when the database has no checkpoint of this version. */
-  readonly setup?: ((transaction: Transaction) => unknown) | undefined
+  /**
+   * Creates the tables. It runs on one instance, when the database has no checkpoint of this version. If a running projection loses its
+   * checkpoint, it rebuilds only if `setup` proves the tables new: it must succeed, and fail when it is repeated.
+   */
+  readonly setup?: ((transaction: Transaction, info: { readonly context: string }) => unknown) | undefined
 }
 
-/** `signal` is aborted when this instance is stopping, or has to give up the event's segment. */
+/** `context` is the name of the event's context. `signal` is aborted when this instance is stopping, or has to give up the event's segment. */
 export type EventHandler<Data, Context> = (
   data: Data,
-  context: Context & { readonly event: StoredEvent; readonly signal: AbortSignal }
+  info: Context & { readonly event: StoredEvent; readonly context: string; readonly signal: AbortSignal }
 ) => unknown
 
 /** A projection or a subscription. `Context` is what its handlers receive besides the event. */
@@ -54,7 +57,12 @@ export interface RunningProcessor {
    * have been acknowledged so far. With a `policy`, an event that waits for a retry holds up no marker but that of its own append. At the timeout, throws AXONIQ-5006 with what is holding it up.
    */
   reached(marker?: number, options?: ReachedOptions): Promise<void>
-  /** Lets the running batches finish, and leaves the work to the other instances. */
+  /**
+   * Yields once at the start, and then within about 100 ms of each commit, by whichever instance. Commits that happen while the loop is busy
+   * are merged. It ends when the signal is aborted or this instance stops. For a subscription, it yields whenever a segment has advanced.
+   */
+  commits(options?: Abortable): AsyncIterable<void>
+  /** Lets the running handlers finish, acknowledges their events, and leaves the rest to the other instances. */
   stop(): Promise<void>
 }
 

@@ -1,11 +1,13 @@
 import type { BatchHandler } from '../api.js'
-import { Backoff } from '../calls/retry.js'
+import { Backoff, EndlessRetry, retrying } from '../calls/retry.js'
 import { onAbort, sleep } from '../calls/waiting.js'
-import { hasCode, MyelinError } from '../errors.js'
-import { encodePolicy } from '../events/subscription.js'
+import { hasCode, MyelinError, reasonOf } from '../errors.js'
+import { blame, causesOf } from '../events/blame.js'
+import { encodePolicy, StoppedAfter } from '../events/subscription.js'
 import type { StoredEvent } from '../types.js'
 import { addBatch, addProgress, type Checkpoint, type LinkedEvent, startOf } from './checkpoint.js'
-import { EventFailure, type Status } from './runner.js'
+import type { Status } from './runner.js'
+import { TransactionEndedError } from './store.js'
 import { SubscriptionRunner, statusOf } from './subscription-runner.js'
 
 const RECONCILE_INTERVAL_MS = 5000
@@ -17,13 +19,15 @@ export class ProjectionRunner extends SubscriptionRunner {
     this.filter,
     ...Object.values(encodePolicy(this.definition.options.policy) ?? {})
   ].join(' ')
-  /** The key of the checkpoint. It includes the context, which only the server knows for sure. */
-  #key = ''
-  /** The id of the checkpoint with which the stream was opened. */
+  /** The id of the checkpoint with which the stream was opened. Empty until it has been. */
   #storeId = ''
   /** Closes the stream. */
   #close = new AbortController()
   #reconciling: Promise<void> | undefined
+
+  get #key(): string {
+    return `${this.context}/${this.definition.name}`
+  }
 
   /** Once it has started, it never gives up, because opening the stream again is always safe. */
   protected override async run(signal: AbortSignal, onStarted: () => void): Promise<void> {
@@ -52,9 +56,18 @@ export class ProjectionRunner extends SubscriptionRunner {
 
   protected override async status(marker?: number): Promise<Status> {
     const { progress, checkpoint, history } = await this.#inspect(undefined, marker)
-    if (checkpoint === undefined) return { marker: -1, reason: 'No instance has set it up in this database' }
+    if (checkpoint === undefined)
+      return {
+        marker: -1,
+        reason: this.#storeId ? this.#vanished : 'No instance has set it up in this database'
+      }
     addProgress(checkpoint, progress, history)
     return statusOf(progress, segment => startOf(checkpoint, segment, progress))
+  }
+
+  protected override async revision(): Promise<string | undefined> {
+    const checkpoint = this.#parse(await this.#store.read(this.#key))
+    return checkpoint && `${checkpoint.storeId} ${checkpoint.commits}`
   }
 
   async #consume(signal: AbortSignal, onOpen: () => void): Promise<void> {
@@ -72,12 +85,13 @@ export class ProjectionRunner extends SubscriptionRunner {
     await subscribed
   }
 
-  #setUp(history: string): Promise<Checkpoint> {
+  async #setUp(history: string): Promise<Checkpoint> {
+    if (this.#storeId !== '') await this.#proveTablesNew()
     return this.#store.transaction(async transaction => {
       await this.#store.prepare(transaction)
       const existing = this.#parse(await this.#store.lock(transaction, this.#key))
       if (existing !== undefined) return existing
-      await this.definition.options.setup?.(transaction)
+      await this.definition.options.setup?.(transaction, { context: this.context })
       const storeId = this.session.options.randomId()
       const checkpoint = { storeId, history, markers: [[0]], skipped: {} }
       await this.#store.write(transaction, this.#key, JSON.stringify(checkpoint))
@@ -85,35 +99,101 @@ export class ProjectionRunner extends SubscriptionRunner {
     })
   }
 
-  /** The checkpoint is locked only after the handlers have run, so that segments work in parallel. */
+  /**
+   * Throws unless the tables have vanished together with the checkpoint. The proof is a `setup` that succeeds once but not twice, because it
+   * would also have failed on the old tables. Both runs are rolled back.
+   */
+  async #proveTablesNew(): Promise<void> {
+    const store = this.#store
+    const proven = new Error('The trial of setup has ended')
+    const trial = store.transaction(async transaction => {
+      const succeeds = async () => {
+        try {
+          await this.definition.options.setup?.(transaction, { context: this.context })
+          return true
+        } catch (error) {
+          if (blame(error, { store }) !== 'event') throw error
+          return false
+        }
+      }
+      await store.prepare(transaction)
+      const isBack = (await store.lock(transaction, this.#key)) !== undefined
+      if (isBack || ((await succeeds()) && !(await succeeds()))) throw proven
+      throw new MyelinError('AXONIQ-2311', this.#vanished)
+    })
+    await trial.catch(error => error === proven || Promise.reject(error))
+  }
+
+  get #vanished(): string {
+    return `${this.#key} has stopped, because its checkpoint has vanished, and its tables may still have rows. Restore both from a backup, or empty the tables and only then restart the application. Keep migration tools from dropping myelin_checkpoints`
+  }
+
+  /** Applies a batch or, if the signal is aborted meanwhile, its start. The checkpoint is locked last, so that segments work in parallel. */
   async #apply(batch: readonly StoredEvent[], history: string, signal: AbortSignal): Promise<void> {
     const store = this.#store
+    let events = batch
     const add = (checkpoint: Checkpoint) =>
-      addBatch(checkpoint, batch as (StoredEvent & LinkedEvent)[], history) ?? this.#rewind()
-    const due = add(this.#own(this.#parse(await store.read(this.#key))))
+      addBatch(checkpoint, events as (StoredEvent & LinkedEvent)[], history) ?? this.#rewind()
+    const due: StoredEvent[] = add(this.#own(this.#parse(await store.read(this.#key))))
     const fence = (checkpoint: Checkpoint) => {
       const stillDue = add(checkpoint)
       if (stillDue.length !== due.length || stillDue.some((event, i) => event !== due[i]))
         throw new Error(
           `Another instance has applied a batch of ${this.#key} first. This one was rolled back`
         )
+      if (due.length > 0) checkpoint.commits = (checkpoint.commits ?? 0) + 1
     }
     try {
       await store.transaction(async transaction => {
-        for (const event of due) {
+        for (const [i, event] of due.entries()) {
           await this.handle(event, signal, { transaction })
-          store.check?.(transaction)
+          this.#check(transaction)
+          if (!signal.aborted) continue
+          // This also ends the loop.
+          due.length = i + 1
+          events = batch.slice(0, batch.indexOf(event) + 1)
         }
         await this.#update(transaction, fence)
       })
-    } catch (error) {
+    } catch (thrown) {
+      if (causesOf(thrown).some(cause => cause instanceof TransactionEndedError))
+        await this.#stopInDoubt(batch[0]!.position)
+      const error = due.length > 0 && store.blame?.(thrown) === 'event' ? this.failure(due, thrown) : thrown
+      const party = this.blame(error)
       // The event is to blame only if the store works, and if the handler did not collide with another instance.
-      if (error instanceof EventFailure)
+      if (party === 'event' && !signal.aborted)
         await store.transaction(transaction =>
           this.#update(transaction, stored => fence(structuredClone(stored)))
         )
-      throw error
+      if (party !== 'contention') throw error
+      const message = `${reasonOf(error)}. ${this.#key} competes for locks, and applies one event at a time for a while. If its segments change the same rows, choose a policy that keeps those in one segment`
+      throw new Error(message, { cause: error })
     }
+    if (events.length < batch.length) throw new StoppedAfter(events.at(-1)!.position)
+  }
+
+  #check(transaction: unknown): void {
+    try {
+      this.#store.check?.(transaction)
+    } catch (cause) {
+      throw new TransactionEndedError({ cause })
+    }
+  }
+
+  /** Stops all instances, also after a restart, by a note in the checkpoint. This one holds on to the segment until that is written. */
+  async #stopInDoubt(position: number): Promise<void> {
+    const store = this.#store
+    const { signal } = this.#close
+    const note = () =>
+      store.transaction(async transaction => {
+        const checkpoint: Checkpoint | undefined = JSON.parse(
+          (await store.lock(transaction, this.#key)) ?? '{}'
+        )
+        if (checkpoint?.storeId !== this.#storeId) return
+        await store.write(transaction, this.#key, JSON.stringify({ inDoubtFrom: position, ...checkpoint }))
+      })
+    await retrying(new EndlessRetry(this.session, signal, () => true), note)
+    this.#close.abort()
   }
 
   /** Notices a restored database even if no event arrives, and spares the next owner of an idle segment from reading the same events. */
@@ -137,7 +217,6 @@ export class ProjectionRunner extends SubscriptionRunner {
   /** Reads the checkpoint after the progress, so it must contain whatever the server knows to be acknowledged. */
   async #inspect(signal?: AbortSignal, marker?: number) {
     const progress = await this.progress(signal, marker)
-    this.#key = `${progress.context}/${this.definition.name}`
     const checkpoint = this.#parse(await this.#store.read(this.#key))
     const history = await this.reader.history(checkpoint?.history ?? '', signal).catch(cause => {
       if (!hasCode(cause, 'AXONIQ-2020')) throw cause
@@ -156,6 +235,11 @@ export class ProjectionRunner extends SubscriptionRunner {
 
   #parse(text: string | undefined): Checkpoint | undefined {
     const checkpoint: Checkpoint | undefined = text && JSON.parse(text)
+    if (checkpoint?.inDoubtFrom !== undefined)
+      throw new MyelinError(
+        'AXONIQ-2311',
+        `${this.#key} has stopped, because a handler has ended the transaction, or ignored an SQL error that did. Writes for the events from position ${checkpoint.inDoubtFrom} on may have been committed. Fix the handler, and raise the version or drop the tables and delete the checkpoint`
+      )
     if (checkpoint?.selection === undefined || checkpoint.selection === this.#selection) return checkpoint
     throw new MyelinError(
       'AXONIQ-2311',
@@ -171,7 +255,7 @@ export class ProjectionRunner extends SubscriptionRunner {
   /** Fails the current operation, and has the stream opened again at the positions that the database has. */
   #rewind(): never {
     const error = new Error(
-      `The database of ${this.#key} lacks events that were applied, and will now catch up. If it was not emptied or restored, check that all instances use the same database`
+      `The database of ${this.#key} lacks events that were applied. If it was not emptied or restored, check that all instances use the same database`
     )
     if (!this.#close.signal.aborted) this.session.report(error)
     this.#close.abort()

@@ -1,17 +1,19 @@
-import { isTransient } from '../calls/retry.js'
+import { rpcs } from '../../wire/generated/rpcs.js'
+import type { GetProgressResponse } from '../../wire/generated/stream-control.js'
+import { isTransient, retrying, TimedRetry } from '../calls/retry.js'
 import type { Session } from '../calls/session.js'
-import { abortable, onAbort, sleep } from '../calls/waiting.js'
+import { abortable, onAbort, type Signals, sleep } from '../calls/waiting.js'
 import { checkDuration, checkInteger, checkOptions } from '../check.js'
-import { HandlerError, MyelinError, reasonOf, UnavailableError } from '../errors.js'
+import { HandlerError, hasCode, MyelinError, reasonOf, UnavailableError } from '../errors.js'
 import type { Reader } from '../events/reader.js'
 import { handling } from '../middleware/chain.js'
-import type { StoredEvent } from '../types.js'
+import type { Abortable, StoredEvent } from '../types.js'
 import type { Processor, ReachedOptions, RunningProcessor } from './definition.js'
 
 const POLL_MS_MAX = 100
 const TIMER_MS_MAX = 2 ** 31 - 1
 
-/** An error of a handler or of an event's schema, which is its `cause`. Nothing else can park an event. */
+/** An error of a handler, of what it has written, or of an event's schema, which is its `cause`. Nothing else can park an event. */
 export class EventFailure extends HandlerError {}
 
 /** The position before which all events have been handled, and a sentence about what keeps it there. */
@@ -22,9 +24,14 @@ export interface Status {
   readonly waiting?: Status | undefined
 }
 
-/** What all kinds of processor share: their lifetime, the call of a handler, and `reached`. */
+/** What all kinds of processor share: their lifetime, the call of a handler, `reached` and `commits`. */
 export abstract class Runner {
+  /** The name of the context, which only the server knows for sure. `progress` sets it. */
+  protected context = ''
   #polling: Promise<Status> | undefined
+  /** The loops over `commits` share their pause and their poll, so their number makes no difference to the database. */
+  #pause: Promise<void> | undefined
+  #revision: Promise<string | undefined> | undefined
 
   constructor(
     protected readonly session: Session,
@@ -36,6 +43,8 @@ export abstract class Runner {
   protected abstract run(signal: AbortSignal, onStarted: () => void): Promise<void>
   /** With a marker, only the events of the append that has returned it count as waiting. */
   protected abstract status(marker?: number): Promise<Status>
+  /** Returns a text that changes with each commit, or undefined if there is nothing to read yet. */
+  protected abstract revision(): Promise<string | undefined>
 
   /** Implements `Events.start`. */
   async start(signal: AbortSignal | undefined): Promise<RunningProcessor> {
@@ -46,7 +55,8 @@ export abstract class Runner {
     stop.signal.throwIfAborted()
     let running!: Promise<void>
     const started = new Promise<void>((resolve, reject) => {
-      running = session.track(this.run(stop.signal, resolve)).finally(stopListening)
+      const run = this.#checkContext(stop.signal).then(() => this.run(stop.signal, resolve))
+      running = session.track(run).finally(stopListening)
       running.catch(reject)
     })
     await abortable(started, [stop.signal])
@@ -59,6 +69,10 @@ export abstract class Runner {
     })
     return {
       reached: (marker, options) => this.reached(marker, options, failed.signal),
+      commits: (options: Abortable = {}) => {
+        const ends = [checkOptions(options).signal, stop.signal]
+        return { [Symbol.asyncIterator]: () => this.#commits(ends, failed.signal) }
+      },
       stop() {
         stop.abort()
         return stopped
@@ -117,18 +131,85 @@ export abstract class Runner {
     }
   }
 
+  /** Implements `RunningProcessor.commits`. It polls, because the commit may happen on any instance. */
+  async *#commits(ends: Signals, failed: AbortSignal): AsyncGenerator<void> {
+    const signals = [...ends, failed]
+    let seen: string | undefined
+    try {
+      for (;;) {
+        // The processor reports an outage itself.
+        this.#revision ??= this.revision()
+          .catch(() => undefined)
+          .finally(() => (this.#revision = undefined))
+        const revision = (await abortable(this.#revision, signals)) ?? seen
+        if (revision !== seen) yield
+        seen = revision
+        this.#pause ??= sleep(this.session.options.clock, POLL_MS_MAX, []).finally(
+          () => (this.#pause = undefined)
+        )
+        await abortable(this.#pause, signals)
+      }
+    } catch (error) {
+      if (!ends.some(signal => signal?.aborted)) throw error
+    }
+  }
+
+  /** Fails if the context is missing, or is of the wrong kind. */
+  async #checkContext(signal: AbortSignal): Promise<void> {
+    const { session, definition } = this
+    await this.progress(signal)
+    const reason = whyDcbIsNeeded(definition)
+    if (reason === undefined) return
+    await retrying(new TimedRetry(session, signal), async () => {
+      const call = await session.open(rpcs.DcbEventStore.GetHead, signal)
+      call.write({})
+      await call.response()
+    }).catch(cause => {
+      if (!hasCode(cause, 'AXONIQ-2311')) throw cause
+      throw new MyelinError(
+        cause.code,
+        `${definition.name} cannot start, because ${reason}. ${cause.message}`,
+        { cause }
+      )
+    })
+  }
+
+  /** Fails unless all nodes support projections. */
+  protected async progress(signal?: AbortSignal, marker?: number): Promise<GetProgressResponse> {
+    const progress = await retrying(new TimedRetry(this.session, signal), async () => {
+      const call = await this.session.open(rpcs.StreamControl.GetProgress, signal)
+      call.write({ streamId: this.definition.name, marker })
+      return call.response()
+    })
+    this.context = progress.context
+    return progress
+  }
+
   /** Calls the handler of an event, if it has one. Throws an `EventFailure`. */
-  protected async handle(event: StoredEvent, signal: AbortSignal, context?: object): Promise<void> {
+  protected async handle(event: StoredEvent, signal: AbortSignal, members?: object): Promise<void> {
     const { name, handlers } = this.definition
     const handler = handlers.get(event.type)
     if (handler === undefined) return
     try {
       await handling(this.session, { kind: 'event', message: event, consumer: name }, async () =>
-        handler.handle(await handler.event.parse(event), { ...context, event, signal })
+        handler.handle(await handler.event.parse(event), { ...members, event, context: this.context, signal })
       )
     } catch (cause) {
-      const message = `${name} failed on ${event.type} at position ${event.position}: ${reasonOf(cause)}`
-      throw new EventFailure(message, { cause })
+      throw this.failure([event], cause)
     }
   }
+
+  protected failure(events: readonly StoredEvent[], cause: unknown): EventFailure {
+    const { type, position } = events[0]!
+    const which = `${type} at position ${position}${events.length > 1 ? ' or a later event' : ''}`
+    return new EventFailure(`${this.definition.name} failed on ${which}: ${reasonOf(cause)}`, { cause })
+  }
+}
+
+/** Returns what in a definition makes sense only in a DCB context, if anything. */
+function whyDcbIsNeeded({ options: { policy }, handlers }: Processor): string | undefined {
+  const { tag } = Object(policy)
+  if (tag !== undefined) return `its policy is the tag "${tag}"`
+  const tagged = [...handlers.values()].find(({ event }) => Object(event).tags !== undefined)
+  return tagged && `its event ${tagged.event.type} has tags`
 }

@@ -1,10 +1,19 @@
 import { setTimeout } from 'node:timers/promises'
 import { reasonOf } from '../errors.js'
-import { CHECKPOINTS_TABLE, isCausedBy, type ProjectionStore, TRANSACTION_ENDED } from './store.js'
+import { causesOf, type Party } from '../events/blame.js'
+import { CHECKPOINT_COLUMNS, type ProjectionStore, TransactionEndedError } from './store.js'
 
 /** The drivers represent result codes differently, but both pass on SQLite's messages. */
-const OUTAGE =
-  /is locked|disk is full|disk I\/O|readonly database|out of memory|image is malformed|unable to open/
+const PARTIES: readonly (readonly [Party, RegExp])[] = [
+  [
+    'database',
+    /is locked|disk is full|disk I\/O|readonly database|out of memory|image is malformed|unable to open/
+  ],
+  ['instance', /no such (table|column|function)|has no column named/],
+  ['event', /constraint failed/]
+]
+/** It lasts as long as the transaction, and so tells that from one that a handler has begun in its place. */
+const SAVEPOINT = 'SAVEPOINT myelin_batch'
 const BUSY_TIMEOUT_MS = 5000
 const BUSY_POLL_MS = 10
 
@@ -20,7 +29,7 @@ const latestTasks = new WeakMap<Database, Promise<unknown>>()
 
 /**
  * Returns a store on a database of `node:sqlite` or `better-sqlite3`. Any other statement on that connection may become part of a batch's
- * transaction, so run it through the store's `transaction`, or on a second connection.
+ * transaction, so run it through the store's `transaction`, or on a second connection. A handler's own `BEGIN` fails.
  */
 export function sqlite<Db extends Database>(db: Db): ProjectionStore<Db> {
   const isInTransaction = () => db?.isTransaction ?? db?.inTransaction
@@ -41,24 +50,54 @@ export function sqlite<Db extends Database>(db: Db): ProjectionStore<Db> {
       inTurn(async () => {
         await whenUnlocked(() => db.exec('BEGIN IMMEDIATE'))
         try {
-          const result = await work(db)
+          const result = await inSavepoint(db, work)
           await whenUnlocked(() => db.exec('COMMIT'))
           return result
-        } catch (cause) {
+        } catch (error) {
           if (isInTransaction()) db.exec('ROLLBACK')
-          if (!isCausedBy(cause, 'code', /SQLITE/) || !isCausedBy(cause, 'message', OUTAGE)) throw cause
-          throw new Error(`SQLite could not complete a transaction: ${reasonOf(cause)}`, { cause })
+          throw error
         }
       }),
-    prepare: () => db.exec(`CREATE TABLE IF NOT EXISTS ${CHECKPOINTS_TABLE}`),
+    prepare: () => db.exec(`CREATE TABLE IF NOT EXISTS myelin_checkpoints ${CHECKPOINT_COLUMNS}`),
     read: key => inTurn(() => whenUnlocked(() => select(key))),
     lock: (_, key) => select(key),
     write: (_, key, checkpoint) =>
       db.prepare('REPLACE INTO myelin_checkpoints VALUES (?, ?)').run(key, checkpoint),
     check() {
-      if (!isInTransaction()) throw new Error(TRANSACTION_ENDED)
+      if (!isInTransaction()) throw new TransactionEndedError()
+    },
+    blame: error =>
+      isFromSqlite(error) ? PARTIES.find(([, message]) => message.test(reasonOf(error)))?.[0] : undefined
+  }
+}
+
+/** Runs `work` in the open transaction. Throws `TransactionEndedError` if some of its writes may have been committed. */
+async function inSavepoint<Db extends Database, Result>(
+  db: Db,
+  work: (db: Db) => Result
+): Promise<Awaited<Result>> {
+  const hasEnded = () => {
+    try {
+      db.exec(`RELEASE ${SAVEPOINT}`)
+      return false
+    } catch (error) {
+      return /no such savepoint/.test(reasonOf(error))
     }
   }
+  db.exec(SAVEPOINT)
+  let result: Awaited<Result>
+  try {
+    result = await work(db)
+  } catch (cause) {
+    // Some errors of SQLite, such as a full disk, roll the transaction back. That is harmless if they propagate.
+    throw hasEnded() && !causesOf(cause).some(isFromSqlite) ? new TransactionEndedError({ cause }) : cause
+  }
+  if (hasEnded()) throw new TransactionEndedError()
+  return result
+}
+
+function isFromSqlite(error: unknown): boolean {
+  return /SQLITE/.test(Object(error).code)
 }
 
 /** Waits for the lock of another connection. SQLite's own busy timeout would block the event loop, which that connection may need. */
@@ -67,7 +106,7 @@ async function whenUnlocked<Result>(statement: () => Result): Promise<Result> {
     try {
       return statement()
     } catch (error) {
-      if (performance.now() > endMs || !isCausedBy(error, 'message', /is locked/)) throw error
+      if (performance.now() > endMs || !/is locked/.test(reasonOf(error))) throw error
     }
   }
 }

@@ -1,7 +1,5 @@
-import { rpcs } from '../../wire/generated/rpcs.js'
 import type { GetProgressResponse, NextAttempt, SkippedEvent } from '../../wire/generated/stream-control.js'
 import type { BatchHandler } from '../api.js'
-import { retrying, TimedRetry } from '../calls/retry.js'
 import { MyelinError } from '../errors.js'
 import { blame, type Party } from '../events/blame.js'
 import { DEFAULT_RETRY, delayAfter, type RetryPolicy, toRetryPolicy } from '../events/retry-policy.js'
@@ -25,8 +23,6 @@ export class SubscriptionRunner extends Runner {
   #schedulesRetries = false
 
   protected async run(signal: AbortSignal, onOpen: () => void): Promise<void> {
-    // Fails unless all nodes support what follows.
-    await this.progress(signal)
     const handle: BatchHandler = ([event], { signal }) => this.#handleKnown(event!, signal)
     const hooks = { onOpen, isOneByOne: true, addsTypes: true }
     await this.subscribe(handle, { signal, batchSize: BATCH_SIZE }, hooks)
@@ -44,6 +40,10 @@ export class SubscriptionRunner extends Runner {
   protected async status(marker?: number): Promise<Status> {
     const progress = await this.progress(undefined, marker)
     return statusOf(progress, segment => progress.segments[segment]!.marker)
+  }
+
+  protected async revision(): Promise<string | undefined> {
+    return (await this.progress()).segments.map(({ marker }) => marker).join()
   }
 
   protected subscribe(
@@ -103,12 +103,8 @@ export class SubscriptionRunner extends Runner {
     })
   }
 
-  protected async progress(signal?: AbortSignal, marker?: number): Promise<GetProgressResponse> {
-    const progress = await retrying(new TimedRetry(this.session, signal), async () => {
-      const call = await this.session.open(rpcs.StreamControl.GetProgress, signal)
-      call.write({ streamId: this.definition.name, marker })
-      return call.response()
-    })
+  protected override async progress(signal?: AbortSignal, marker?: number): Promise<GetProgressResponse> {
+    const progress = await super.progress(signal, marker)
     this.#schedulesRetries = progress.schedulesRetries
     if (progress.schedulesRetries || !this.needsScheduledRetries) return progress
     throw new MyelinError(

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import type { Test } from 'tap'
 import { z } from 'zod'
 import {
+  type ClientOptions,
   connect,
   defineEvent,
   defineProjection,
@@ -30,14 +31,15 @@ export async function openFixture(t: Test, server: ServerProcess, context = CONT
   const name = unique('counts')
   const Counted = defineEvent(unique('Counted "x"'), {
     schema: z.object({ n: z.number() }),
-    tags: ({ n }) => ({ key: `${n % KEYS}` })
+    tags: context === CONTEXTS.classic ? undefined : ({ n }) => ({ key: `${n % KEYS}` })
   })
   const errors: string[] = []
-  const open = async () => {
+  const open = async (options: ClientOptions = {}) => {
     const client = await connect({
       servers: [server.address],
       context,
-      onError: error => errors.push(`${error}`)
+      onError: error => errors.push(`${error}`),
+      ...options
     })
     t.teardown(() => client.close())
     return client

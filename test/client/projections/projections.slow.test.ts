@@ -1,4 +1,3 @@
-import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import pg from 'pg'
@@ -10,7 +9,6 @@ import {
   postgres,
   rpcs,
   Shredded,
-  sqlite,
   withCorrelationId
 } from '../../../src/client/entry.js'
 import { allSettled } from '../../support/cluster-processes.js'
@@ -19,23 +17,12 @@ import { testDirectory } from '../../support/test-directory.js'
 import { until } from '../../support/until.js'
 import { collect, gate, range } from '../support/helpers.js'
 import { addDcbContext, CONTEXTS, startServer } from '../support/servers.js'
-import { applied, byKey, type Database, execute, KEYS, openFixture, SEGMENTED } from './fixture.js'
+import { needsSqlite, openPostgres, openSqlite } from './databases.js'
+import { applied, byKey, execute, KEYS, openFixture, SEGMENTED } from './fixture.js'
 import { needsPostgres, startDatabase } from './postgres-server.js'
 import { BACK_UP, RESTORE, testStore } from './store-contract.js'
 
 const server = await startServer(t, { 'axoniq.axonserver.streams.segment-close-seconds': '1' })
-/** `MYELIN_TEST_SQLITE` is the path of better-sqlite3, to test that instead. */
-const Sqlite = process.env.MYELIN_TEST_SQLITE
-  ? createRequire(import.meta.url)(process.env.MYELIN_TEST_SQLITE)
-  : Object(process.getBuiltinModule('node:sqlite')).DatabaseSync
-const needsSqlite = { skip: Sqlite === undefined && 'this version of Node.js has no SQLite' }
-
-function openSqlite(path = ':memory:'): Database {
-  const db = new Sqlite(path)
-  const query = async (_: unknown, sql: string) =>
-    sql.startsWith('SELECT') ? db.prepare(sql).all() : db.exec(sql)
-  return { store: sqlite(db), serial: 'integer', query }
-}
 
 await t.test('SQLite', needsSqlite, async t => {
   await testStore(t, server, async () => openSqlite())
@@ -95,39 +82,11 @@ await t.test('SQLite', needsSqlite, async t => {
     await (await events.start(define(db, { ...SEGMENTED, batchSize: 5 }))).reached(marker!)
     t.strictSame([byKey(await applied(db)), errors], [byKey(range(100)), []])
   })
-
-  await t.test('a swallowed rollback loses no event, and a full disk parks none', async t => {
-    const { define, append, events, errors } = await openFixture(t, server)
-    const db = openSqlite()
-    const sql = (text: string) => db.query(undefined, text)
-    let failures = 0
-    const running = await events.start(
-      define(db, { parkWhen: () => true }, async n => {
-        if (n === 1 && failures++ === 0)
-          await sql('INSERT OR ROLLBACK INTO applied_v1 VALUES (1, 0)').catch(() => {})
-        if (n === 3 && failures++ < 6) await sql('INSERT INTO applied_v1 (n) VALUES (zeroblob(1000000))')
-      })
-    )
-    await sql('PRAGMA max_page_count = 20')
-    await running.reached(await append(4))
-    t.strictSame(await applied(db), range(4))
-    t.match(errors.join(), /ended the transaction.*disk is full/)
-  })
 })
 
 await t.test('PostgreSQL', needsPostgres, async t => {
   const database = await startDatabase(t)
-  let schemas = 0
-  const create = async (t: Test, idleTimeout = 60_000): Promise<Database<pg.PoolClient>> => {
-    const schema = `test_${schemas++}`
-    await database.pool.query(`CREATE SCHEMA ${schema}`)
-    const pool = new pg.Pool({ connectionString: database.url, options: `-c search_path=${schema}`, max: 3 })
-    t.teardown(() => pool.end())
-    // Without a contextual type, so that the type of the transaction must be inferred.
-    const store = postgres(pool, { idleTimeout })
-    await store.transaction(client => client.escapeLiteral(''))
-    return { store, serial: 'serial', query: async (client, sql) => (await client.query(sql)).rows }
-  }
+  const create = (t: Test, idleTimeout = 60_000) => openPostgres(t, database, { idleTimeout })
   await testStore(t, server, create)
 
   await t.test('a former owner of a segment cannot commit', async t => {
@@ -155,22 +114,6 @@ await t.test('PostgreSQL', needsPostgres, async t => {
     await running.reached(await append(1))
     t.strictSame(await applied(db), [0])
     t.match(errors.join(), /idle-in-transaction timeout/)
-  })
-
-  await t.test('a swallowed error, a rollback and a deadlock neither lose nor park an event', async t => {
-    const { define, append, events, errors } = await openFixture(t, server)
-    const db = await create(t)
-    const faults: ((client: pg.PoolClient) => unknown)[] = [
-      client => client.query('SELECT 1 / 0').catch(() => {}),
-      client => client.query('ROLLBACK'),
-      client => client.query('DO $$ BEGIN RAISE deadlock_detected; END $$')
-    ]
-    const running = await events.start(
-      define(db, { parkWhen: () => true }, (_, client) => faults.shift()?.(client))
-    )
-    await running.reached(await append(1))
-    t.strictSame(await applied(db), [0])
-    t.match(errors, [/ignored an SQL error/, /ended the transaction/, /deadlock/])
   })
 
   await t.test('a crash of the database is shown, and parks nothing', async t => {
@@ -366,6 +309,7 @@ await t.test('contexts share a database, and a replaced one is never continued',
     'DELETE FROM applied_v1 WHERE n = 2',
     "DELETE FROM myelin_checkpoints WHERE name LIKE 'second/%'"
   )
+  await second.events.start(definition)
   await running.reached()
   t.strictSame(await applied(db), [0, 1, 3, 4])
 })
@@ -394,6 +338,70 @@ await t.test('a subscription parks by policy, records causation, and stops when 
   t.match(errors.at(-1), /has stopped.*deleted/)
 })
 
+await t.test('start refuses a classic context for a policy by tag, or an event with tags', async t => {
+  const classic = await openFixture(t, server, CONTEXTS.classic)
+  const { name, Counted } = await openFixture(t, server)
+  const byTag = defineSubscription<string>(name, SEGMENTED).on(classic.Counted, () => {})
+  await t.rejects(classic.events.start(byTag), /its policy is the tag "key".*register-context -c NAME --dcb/)
+  const inMemory = defineProjection(name, { initial: () => [] }).on(Counted, () => {})
+  await t.rejects(classic.events.start(inMemory), /its event Counted.* has tags.*convert-context/)
+  t.strictSame((await classic.progress(name)).segments, [], 'no stream has been created')
+})
+
+await t.test('handlers and setup are told their context', needsSqlite, async t => {
+  const { name, Counted, append, events } = await openFixture(t, server)
+  const told: string[] = []
+  const tell = (_: unknown, { context }: { context: string }) => told.push(context)
+  const definitions = [
+    defineProjection(name, { store: openSqlite().store, setup: tell }).on(Counted, tell),
+    defineProjection(name, { initial: () => [] }).on(Counted, tell),
+    defineSubscription(name).on(Counted, tell)
+  ]
+  const marker = await append(1)
+  for (const definition of definitions) await (await events.start(definition)).reached(marker)
+  t.strictSame(told, Array(4).fill(CONTEXTS.dcb))
+})
+
+await t.test(
+  'an idle instance learns of each commit, even one that moves no marker',
+  needsSqlite,
+  async t => {
+    const { define, append, events, open, operate, progress } = await openFixture(t, server)
+    const db = openSqlite()
+    let reads = 0
+    const store = { ...db.store, read: (key: string) => ++reads && db.store.read(key) } as typeof db.store
+    let isBroken = true
+    const failOnFirst = (n: number) => n === 0 && isBroken && Promise.reject(new Error('Bug'))
+    await events.start(define(db, { policy: SEGMENTED.policy, parkWhen: () => true }, failOnFirst))
+    // The first instance keeps the only segment.
+    const idle = await (await open()).events.start(
+      define(db, { policy: SEGMENTED.policy, store }, t.fail.bind(t, 'idle'))
+    )
+    const leaving = new AbortController()
+    const watch = async (signal?: AbortSignal, seen: string[] = []) => {
+      for await (const _ of idle.commits({ signal })) seen.push(`${await applied(db)}`)
+    }
+    const seen: string[] = []
+    const [watching, ...others] = [watch(leaving.signal, seen), ...range(200).map(() => watch())]
+    await until('the initial signal', () => seen.length === 1)
+    await idle.reached(await append(1))
+    await append(1)
+    await until('the commit is signalled', () => seen.includes('1'))
+    isBroken = false
+    await operate('retry')
+    await until(
+      'the retry is signalled',
+      async () => seen.includes('1,0') && (await progress()).skipped.length === 0
+    )
+    t.strictSame(seen, ['', '1', '1,0'])
+    t.ok(reads < 200, 'the loops share their polls')
+    leaving.abort()
+    await watching
+    await idle.stop()
+    await Promise.all(others)
+  }
+)
+
 await t.test('each instance of a projection in memory reads everything, until a handler fails', async t => {
   const { name, Counted, append, events, errors } = await openFixture(t, server)
   const empty = defineProjection(name, { initial: (): number[] => [] })
@@ -406,7 +414,10 @@ await t.test('each instance of a projection in memory reads everything, until a 
   await Promise.all([first.reached(), second.reached()])
   t.strictSame([first.state, second.state], [range(3), range(3)])
   await second.stop()
+  t.equal((await collect(first.commits(), 1)).length, 1)
+  const watching = t.rejects(collect(first.commits()), /has stopped.*Bug/)
   await t.rejects(first.reached(await append(1)), /has stopped.*Bug/)
+  await watching
   t.equal(errors.length, 1)
   await t.rejects(events.start(empty), /with handlers/)
   await t.rejects(events.reached(definition), /is in memory/)

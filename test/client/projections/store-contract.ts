@@ -73,6 +73,81 @@ export async function testStore(
     t.strictSame(byKey(await applied(db)), byKey(range(61)))
   })
 
+  await t.test('a vanished checkpoint stops a projection whose tables may have rows', async t => {
+    const createTable = (db: Database, clause: string) => (transaction: unknown) =>
+      db.query(transaction, `CREATE TABLE ${clause} applied_v1 (id ${db.serial} PRIMARY KEY, n integer)`)
+    for (const clause of [undefined, 'IF NOT EXISTS', '']) {
+      const { define, append, events, errors } = await openFixture(t, server)
+      const db = await create(t)
+      if (clause === undefined) await db.store.transaction(createTable(db, ''))
+      const definition = define(db, { setup: clause === undefined ? undefined : createTable(db, clause) })
+      const running = await events.start(definition)
+      await running.reached(await append(2))
+      await execute(db, 'DROP TABLE myelin_checkpoints')
+      await append(1)
+      await until('it has stopped', () => /checkpoint has vanished/.test(errors.join()))
+      await t.rejects(running.reached(undefined, { timeout: 200 }), { code: 'AXONIQ-5006' })
+      await running.stop()
+      t.strictSame(await applied(db), range(2))
+      await execute(db, clause === undefined ? 'DELETE FROM applied_v1' : 'DROP TABLE applied_v1')
+      await (await events.start(definition)).reached()
+      t.strictSame(await applied(db), range(3), 'a start with an empty database rebuilds')
+    }
+  })
+
+  await t.test('a constraint that fails at COMMIT parks its event, and no other', async t => {
+    const { define, append, events, errors } = await openFixture(t, server)
+    const db = await create(t)
+    await execute(
+      db,
+      'CREATE TABLE nodes (id integer PRIMARY KEY, parent integer REFERENCES nodes DEFERRABLE INITIALLY DEFERRED)'
+    )
+    const asked: unknown[] = []
+    const marker = await append(5)
+    const running = await events.start(
+      define(
+        db,
+        { parkWhen: ({ event, error }) => asked.push([event.data, `${error}`]) > 0 },
+        (n, transaction) => db.query(transaction, `INSERT INTO nodes VALUES (${n}, ${n === 2 ? 99 : 0})`)
+      )
+    )
+    await running.reached(marker)
+    t.strictSame(await applied(db), [0, 1, 3, 4])
+    t.match(asked, [[{ n: 2 }, /foreign key/i]])
+    t.match(errors.at(-1), `at position ${marker - 3}: `)
+  })
+
+  await t.test('a column that a migration has yet to add parks nothing', async t => {
+    const { define, append, events, errors } = await openFixture(t, server)
+    const db = await create(t)
+    const running = await events.start(
+      define(db, { parkWhen: () => true }, (_, transaction) =>
+        db.query(transaction, 'UPDATE applied_v1 SET added = 1')
+      )
+    )
+    await append(2)
+    await until('it has failed repeatedly', () => errors.length >= 4)
+    await execute(db, 'ALTER TABLE applied_v1 ADD added integer')
+    await running.reached()
+    t.strictSame(await applied(db), range(2))
+  })
+
+  await t.test('stopping commits and acknowledges the events that are done, and starts no other', async t => {
+    const { define, append, events, progress } = await openFixture(t, server)
+    const db = await create(t)
+    const stop = new AbortController()
+    const marker = await append(10)
+    const running = await events.start(
+      define(db, {}, n => n === 2 && stop.abort()),
+      { signal: stop.signal }
+    )
+    await until('it is stopping', () => stop.signal.aborted)
+    await running.stop()
+    t.strictSame([await applied(db), (await progress()).segments[0]!.marker], [range(3), marker - 7])
+    await (await events.start(define(db))).reached()
+    t.strictSame(await applied(db), range(10))
+  })
+
   await t.test('a parked event leaves no trace until it is retried', async t => {
     const { define, append, events, operate, progress } = await openFixture(t, server)
     const db = await create(t)
@@ -82,7 +157,7 @@ export async function testStore(
       define(
         db,
         { parkWhen },
-        (n, transaction) => n === 2 && isBroken && db.query(transaction, 'SELECT nonsense')
+        (n, transaction) => n === 2 && isBroken && db.query(transaction, 'SELECT nonsense nonsense nonsense')
       )
     )
     await running.reached(await append(5))

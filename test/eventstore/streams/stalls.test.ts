@@ -328,3 +328,29 @@ t.test('a new policy skips no event because of the positions under the old one',
   const second = await fixture.connect()
   t.same(new Set([...handled, ...second.tokens]).size, 10)
 })
+
+t.test('a client that declines has no segments for a minute, unless no other wants them', async t => {
+  const fixture = await StreamFixture.open({ segments: 2 })
+  const clients = [await fixture.connect()]
+  const decline = (i: number) =>
+    clients[i]!.send({
+      $case: 'error',
+      value: { segment: 0, error: 'Newer', suspect: undefined, declines: true }
+    })
+  const sharesAfter = async (ms: number) => {
+    await fixture.pass(ms)
+    for (const client of clients) client.releaseClosed()
+    await runPendingWork()
+    return clients.map(({ segments }) => segments.size)
+  }
+  decline(0)
+  t.same(await sharesAfter(0), [2])
+  clients.push(await fixture.connect())
+  t.same(await sharesAfter(0), [0, 2])
+  t.same(await sharesAfter(59_999), [0, 2])
+  t.same(await sharesAfter(1), [1, 1])
+  decline(1)
+  t.same(await sharesAfter(0), [2, 0])
+  decline(0)
+  t.same(await sharesAfter(0), [1, 1])
+})
