@@ -7,7 +7,7 @@ import t from 'tap'
 import { z } from 'zod'
 import { defineEvent, defineProjection, defineSubscription, postgres } from '../../../src/client/entry.js'
 import { until } from '../../support/until.js'
-import { range } from '../support/helpers.js'
+import { gate, range } from '../support/helpers.js'
 import { startServer } from '../support/servers.js'
 import { needsSqlite, openPostgres, openSqlite } from './databases.js'
 import { applied, byKey, execute, openFixture, SEGMENTED } from './fixture.js'
@@ -191,6 +191,7 @@ await t.test('PostgreSQL', needsPostgres, async t => {
     const deadlocks: unknown[] = []
     const { events } = await open({ clock, onError: error => deadlocks.push(error) })
     const transactions = new Set<unknown>()
+    const overlap = gate()
     let isShared = true
     const marker = await append(300)
     const running = await events.start(
@@ -200,6 +201,9 @@ await t.test('PostgreSQL', needsPostgres, async t => {
         await client.query(
           `SET LOCAL deadlock_timeout = 50; UPDATE totals SET count = count + 1 WHERE id = ${n % 10}`
         )
+        // Two segments hold a row each before either goes on to the other's.
+        if (transactions.size > 1) overlap.open()
+        await overlap.opened
       })
     )
     await running.reached(marker)
