@@ -36,6 +36,18 @@ const dropUnusedModules = {
   }
 }
 
+/** An esbuild plugin that leaves the generated codecs out of a source map, two thirds of which they would be, by giving them an empty one. */
+const unmapCodecs = {
+  name: 'unmap-codecs',
+  setup(builder) {
+    const empty = btoa(JSON.stringify({ version: 3, sources: [''], mappings: 'A' }))
+    builder.onLoad({ filter: /wire.generated.[^.]+\.ts$/ }, ({ path }) => ({
+      contents: `${readFileSync(path, 'utf8')}\n//# sourceMappingURL=data:application/json;base64,${empty}`,
+      loader: 'ts'
+    }))
+  }
+}
+
 await vendorEngines(root)
 
 // Computed before the build and written after it, so that the next run rebuilds if this one is interrupted or a file is edited meanwhile.
@@ -172,10 +184,9 @@ async function bundleClient() {
     outfile,
     bundle: true,
     packages: 'external',
-    // Saves 200 kB. Names are kept and lines are short, so that stack traces remain readable.
-    minifySyntax: true,
-    minifyWhitespace: true,
-    lineLimit: 120,
+    // Not minified, because Node.js applies a source map only with --enable-source-maps, and otherwise prints a line of this file.
+    sourcemap: 'linked',
+    plugins: [unmapCodecs],
     format: 'cjs',
     platform: 'node',
     target: 'node20',

@@ -12,9 +12,12 @@ import type {
   Criteria,
   DataOf,
   Duration,
+  EventReader,
   EventType,
   Message,
   NewEvent,
+  ParsedEvent,
+  Payload,
   QueryTypes,
   ReceivedMessage,
   Reply,
@@ -56,17 +59,43 @@ type AnyIfVoid<Result> = [Result] extends [Awaited<ReturnType<() => void>>] ? un
 /** An event that a definition has created, or a plain one. */
 type Appendable<S> = DefinedEvent | NewEvent<S>
 
+/** What a decision returns. Unless the client's schema lists the types, a plain event needs `tags`, so that a mistake does not pass for one. */
+type Decision<S> =
+  | readonly (
+      | DefinedEvent
+      | (S extends { readonly events: object } ? NewEvent<S> : NewEvent<S> & { readonly tags: object })
+    )[]
+  | readonly []
+
+/** The events of a decision as they are stored. Their `data` is JSON, in which a date is a string. */
+export type DecidedEvents<Events extends readonly unknown[]> = {
+  readonly [Index in keyof Events]: DecidedEvent<Events[Index]>
+}
+
+type DecidedEvent<Event> = { readonly position: number } & (Event extends DefinedEvent<
+  infer Type,
+  unknown,
+  infer Data
+>
+  ? ReceivedMessage<Type, Payload<Data>>
+  : Event extends { readonly type: infer Type extends string }
+    ? ReceivedMessage<Type, 'data' extends keyof Event ? Payload<Event['data']> : undefined>
+    : never)
+
+type DefinedCriteria<S> = readonly TypedCriterion<S, EventReader>[]
+type SelectedBy<Criteria extends DefinedCriteria<unknown>> = ParsedEvent<Criteria[number]['types'][number]>
+
 /** What the rules of an application need from `Events`. In a test, `given` provides it without a server. */
 export interface Decider<S = Schema> {
   /**
    * Reads the states, and appends the events that `decide` returns, unless an event that any of the states selects was stored meanwhile.
    * Then it starts over, so `decide` should have no side effects. It may return no events, or throw, usually a `Rejection`.
    */
-  decide<Values>(
+  decide<Values, const Events extends Decision<S>, Result = undefined>(
     states: States<Values, S>,
-    decide: (values: Values) => Awaitable<readonly Appendable<S>[]>,
-    options?: DecideOptions
-  ): Promise<Appended & { readonly marker: number }>
+    decide: (values: Values) => Awaitable<Events>,
+    options?: DecideOptions<DecidedEvents<NoInfer<Events>>, Result>
+  ): Promise<Decided<DecidedEvents<Events>, Result>>
   /** Returns the values of the states at one position, which includes all events that were acknowledged before the call. */
   load<Values>(states: States<Values, S>, options?: Abortable): Promise<Values>
 }
@@ -86,6 +115,11 @@ export interface Events<S = Schema> extends Decider<S> {
     criteria: readonly TypedCriterion<S, Type>[],
     options?: ReadOptions
   ): Sourced<S, Type>
+  /** With event definitions as `types`, it upcasts and validates the events. */
+  source<Selected extends DefinedCriteria<S>>(
+    criteria: Selected,
+    options?: ReadOptions
+  ): AsyncIterable<SelectedBy<Selected>> & Pick<Sourced, 'marker'>
   source(criteria: Criteria<S>, options?: ReadOptions): Sourced<S>
   /** Yields an aggregate's events in order. `from` is a sequence number. */
   aggregate(
@@ -121,6 +155,10 @@ export interface Events<S = Schema> extends Decider<S> {
   stream<Type extends EventType<S>>(
     options: Omit<StreamOptions<S>, 'criteria'> & { readonly criteria: readonly TypedCriterion<S, Type>[] }
   ): AsyncIterable<StoredEvent<S, Type>>
+  /** With event definitions as `types`, it upcasts and validates the events. */
+  stream<Selected extends DefinedCriteria<S>>(
+    options: Omit<StreamOptions<S>, 'criteria'> & { readonly criteria: Selected }
+  ): AsyncIterable<SelectedBy<Selected>>
   stream(options?: StreamOptions<S>): AsyncIterable<StoredEvent<S>>
   /**
    * Handles the events of a persistent stream, at least once each, and creates the stream if it does not exist. A batch is acknowledged
@@ -160,7 +198,17 @@ export interface Appended {
   readonly isRepeat?: true
 }
 
-export interface DecideOptions extends Abortable {
+export interface Decided<Events = readonly StoredEvent[], Result = unknown> extends Appended {
+  readonly marker: number
+  /** The stored events, which for a repeat are those of the first request. Not enumerable, so a response that contains this object lacks them. */
+  readonly events: Events
+  /** What the option `result` has returned. */
+  readonly result: Result
+}
+
+export interface DecideOptions<Events = readonly StoredEvent[], Result = unknown> extends Abortable {
+  /** Computes the result from the stored events, so that a repeat gets the same one. If it throws, they are stored nevertheless. */
+  readonly result?: ((events: Events) => Result) | undefined
   /** The number of conflicts after which `ConflictError` is thrown. Defaults to 10. */
   readonly attempts?: number | undefined
   /** Identifies the request. Once it has stored events, a repeat gets the first result instead of deciding again. */

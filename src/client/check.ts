@@ -32,6 +32,15 @@ export function checkInteger(name: string, value: unknown, min = 0, max = Number
   throw invalid(name, `an integer ${range}`, value)
 }
 
+/** Checks milliseconds since the Unix epoch. It refuses those from 12 January 1970 to March 1973, which are any date since 2001 in seconds. */
+export function checkInstant(name: string, value: unknown): number {
+  if (typeof value === 'number' && value >= 1e9 && value < 1e11)
+    throw new TypeError(
+      `${name} is ${value}, which means ${new Date(value).toISOString()}. It counts milliseconds since the Unix epoch, so multiply seconds by 1000`
+    )
+  return checkInteger(name, value)
+}
+
 /** Returns a `Duration` in milliseconds. */
 export function checkDuration(name: string, value: unknown): number {
   const [, count, unit = ''] = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/.exec(String(value)) ?? []

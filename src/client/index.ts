@@ -22,8 +22,7 @@ export {
   type DefinedEvent,
   defineEvent,
   type EventDefinition,
-  type EventOptions,
-  type EventReader
+  type EventOptions
 } from './model/event.js'
 export { type Given, given, type When } from './model/given.js'
 export type { StandardSchema } from './model/schema.js'

@@ -4,7 +4,7 @@ import type { MetaDataValue, SerializedObject } from '../wire/generated/common.j
 import { asBuffer } from './calls/call.js'
 import type { Session } from './calls/session.js'
 import type { HeldMemory } from './channel.js'
-import { checkInteger, checkName, checkObject, checkString, invalid } from './check.js'
+import { checkInstant, checkName, checkObject, checkString, invalid } from './check.js'
 import { checkJson, stringify } from './json.js'
 import type { Message, Metadata, ReceivedMessage, Reply } from './types.js'
 
@@ -47,7 +47,7 @@ export function toEnvelope(
   } = checkObject(name, message, members)
   return {
     messageIdentifier: id === undefined ? options.randomId() : checkName(`${name}.id`, id),
-    timestamp: timestamp === undefined ? options.clock.now() : checkInteger(`${name}.timestamp`, timestamp),
+    timestamp: timestamp === undefined ? options.clock.now() : checkInstant(`${name}.timestamp`, timestamp),
     payload: {
       type: checkName(`${name}.type`, type),
       revision: checkString(`${name}.version`, version),

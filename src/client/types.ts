@@ -48,7 +48,7 @@ type Json<T> = T extends JsonValue
       : T extends object
         ? { [Key in keyof T]: Json<T[Key]> }
         : T
-type Payload<T> = T extends Uint8Array ? T : Json<T>
+export type Payload<T> = T extends Uint8Array ? T : Json<T>
 
 type Section<S, Name extends string, Untyped> = S extends Record<Name, infer T> ? T : Record<string, Untyped>
 export type EventTypes<S> = Section<S, 'events', unknown>
@@ -145,10 +145,38 @@ export interface Snapshot extends ReceivedMessage {
   readonly isSnapshot: true
 }
 
+/** What states, projections and reads need from an event definition. */
+export interface EventReader<Data = unknown, Type extends string = string> {
+  readonly type: Type
+  readonly version?: number
+  /** The versions that `parse` accepts, if they may have other types. */
+  readonly versions?: readonly {
+    readonly type: string
+    readonly version: number
+    readonly upcast?: unknown
+  }[]
+  /** Returns the data of a stored event in the current version. Throws a `TypeError` if the event is newer, or does not match the schema. */
+  parse(
+    event: Pick<ReceivedMessage, 'id' | 'type' | 'version' | 'data'> & { readonly position?: number }
+  ): Awaitable<Data>
+}
+
+/** The data that a definition reads. For a union of definitions, it is the union of their data. */
+export type DataReadBy<Reader> = Reader extends EventReader<infer Data> ? Data : never
+
+/** An event that was selected by its definition. `type`, `version` and `data` are the current ones, and `bytes` is as stored. */
+export type ParsedEvent<Reader> =
+  Reader extends EventReader<infer Data, infer Type>
+    ? ReceivedMessage<Type, Data> & { readonly position: number }
+    : never
+
 /** Matches the events that have all of the tags and any of the types. Either may be omitted, but neither may be empty or undefined. */
-export type Criterion<S = Schema> = TypedCriterion<S> | { readonly types?: never; readonly tags: Tags<S> }
+export type Criterion<S = Schema> =
+  | TypedCriterion<S, EventType<S> | EventReader>
+  | { readonly types?: never; readonly tags: Tags<S> }
 
 export interface TypedCriterion<S = Schema, Type = EventType<S>> {
+  /** An event definition also matches the types that it had before. */
   readonly types: readonly Type[]
   readonly tags?: Tags<S>
 }

@@ -197,7 +197,7 @@ t.test('a refusal while an append is being settled does not hide the first attem
   const { client, channel } = setUp()
   channel.fail(Append, 'AXONIQ-3001').respond(Source, marker(0)).fail(Append, 'AXONIQ-1900')
   channel.script.unshift(channel.script[1]!)
-  t.has(await failure(client.events.decide({ count: countOf('all') }, () => [{ type: 'E' }])), {
+  t.has(await failure(client.events.decide({ count: countOf('all') }, () => [{ type: 'E', tags: {} }])), {
     name: 'OutcomeUnknownError',
     code: 'AXONIQ-1900'
   })

@@ -1,6 +1,7 @@
+import { randomUUID } from 'node:crypto'
 import { runInNewContext } from 'node:vm'
 import fc from 'fast-check'
-import t from 'tap'
+import t, { type Test } from 'tap'
 import * as yup from 'yup'
 import { z } from 'zod'
 import { connect } from '../../src/client/entry.js'
@@ -15,19 +16,26 @@ import {
   type StandardSchema
 } from '../../src/client/index.js'
 import { decodeData, encodeData } from '../../src/client/messages.js'
+import { NewerVersionError } from '../../src/client/model/event.js'
 import { startServer } from '../../src/testing.js'
 import { collect, failure, gate, range } from './support/helpers.js'
 
+const Delivered = defineEvent('Delivered', {
+  schema: z.object({ sku: z.string(), dozens: z.int() }),
+  tags: ({ sku }) => ({ sku })
+})
+const AddedInPairs = defineEvent('Added', {
+  // Yup validates asynchronously, which an upcaster must not notice.
+  schema: yup.object({ sku: yup.string().required(), pairs: yup.number().required() }),
+  previous: Delivered,
+  upcast: ({ sku, dozens }) => ({ sku, pairs: 6 * dozens })
+})
 const Added = defineEvent('Added', {
-  version: 3,
   schema: z.object({ sku: z.string(), count: z.int() }),
   tags: ({ sku }) => ({ sku }),
-  upcast: {
-    1: ({ sku, dozens }) => ({ sku, pairs: 6 * dozens }),
-    2: ({ sku, pairs }) => ({ sku, count: 2 * pairs })
-  }
+  previous: AddedInPairs,
+  upcast: ({ sku, pairs }) => ({ sku, count: 2 * pairs })
 })
-// Yup validates asynchronously.
 const Sold = defineEvent('Sold', {
   schema: yup.object({ sku: yup.string().required(), buyer: yup.string().required() }),
   tags: ({ sku, buyer }) => ({ sku, buyer })
@@ -137,18 +145,26 @@ t.test('a missing input never widens criteria', async t => {
 t.test('an incomplete definition is refused at once', async t => {
   const schema = z.object({})
   t.throws(() => defineEvent('E', { schema: bad({}) }), /must be a Standard Schema/)
-  t.throws(() => defineEvent('E', { schema, version: 3, upcast: { 2: data => data } }), /^upcast\[1\] of E/)
-  t.throws(() => defineEvent('E', { schema, upcast: { 1: data => data } }), /Raise its version/)
+  t.throws(() => defineEvent('E', { schema, version: 3, upcast: bad({ 2: String }) }), /^upcast\[1\] of E/)
+  t.throws(() => defineEvent('E', { schema, upcast: bad({ 1: String }) }), /Raise its version/)
+  t.throws(() => defineEvent('E', { schema, upcast: () => ({}) }), /needs both previous/)
+  t.throws(() => defineEvent('E', { schema, previous: Sold }), /^The upcaster of E must be a function/)
+  t.throws(
+    () => defineEvent('Added', { schema, version: 3, previous: Added, upcast: () => ({}) }),
+    /^The version of Added must be an integer of at least 4/
+  )
   t.throws(() => stock.on(Sold, left => left), /already has a handler for Sold/)
+  t.throws(() => stock.on(Delivered, left => left), /already has a handler for Delivered/)
+  t.throws(() => stock.on([], left => left), /^event must be a result of defineEvent/)
 })
 
-t.test('upcasters', async t => {
+t.test('upcasters, as release 0.5 has declared them', async t => {
   const stored = { id: 'a', type: 'Paid', version: '1', position: 7, data: { amount: 2 } }
   const parse = (upcaster: (data: { amount: number }) => unknown) =>
     defineEvent('Paid', {
       schema: z.object({ amount: z.int().default(0) }),
       version: 2,
-      upcast: { 1: upcaster }
+      upcast: bad({ 1: upcaster })
     }).parse(stored)
   for (const _attempt of range(2))
     t.strictSame(
@@ -162,9 +178,24 @@ t.test('upcasters', async t => {
   t.throws(() => parse(async data => data), /must not be asynchronous/)
 })
 
+t.test('only a version after the known ones is newer, and every version is validated', async t => {
+  const parse = (type: string, version: string, data = {}) =>
+    failure((async () => Added.parse({ id: 'a', type, version, data: { sku: 'tea', ...data } }))())
+  t.type(await parse('Added', '4'), NewerVersionError)
+  t.type(await parse('Delivered', '2'), NewerVersionError)
+  for (const [error, message] of [
+    [await parse('Added', '1'), /has version 1, which its definition lacks/],
+    [await parse('Delivered', '1', { dozens: 'two' }), /does not match the schema of version 1 \(dozens/],
+    [await parse('Sold', '1'), /^event.type must be 'Added'/]
+  ] as const) {
+    t.match(error, { name: 'TypeError', message })
+    t.notOk(error instanceof NewerVersionError)
+  }
+})
+
 t.test('folds that differ share no snapshot', async t => {
   const keyOf = (initial: unknown, upcaster = () => 1) => {
-    const event = defineEvent('E', { schema: z.int(), version: 2, upcast: { 1: upcaster } })
+    const event = defineEvent('E', { schema: z.int(), previous: Sold, upcast: upcaster })
     return defineState('s', { tag: [], initial, snapshot: { version: 1 } }).on(event, value => value)({})
       .snapshot!.key
   }
@@ -183,10 +214,49 @@ t.test('folds that differ share no snapshot', async t => {
     .thenAppends()
 })
 
+const Booked = defineEvent('Booked', {
+  schema: z.object({ sku: z.string(), id: z.string(), at: z.coerce.date(), note: z.string().default('-') }),
+  tags: ({ sku }) => ({ sku })
+})
+
+/** Generates an id within the decision. */
+function book(events: Decider, sku: string, idempotencyKey: string) {
+  return events.decide(
+    { left: stock(sku) },
+    () => [Booked({ sku, id: randomUUID(), at: new Date(0) }), Sold({ sku, buyer: sku })],
+    { idempotencyKey, result: ([booked]) => booked.data.id }
+  )
+}
+
+function checkBooking(t: Test, { ids, marker, result, events }: Awaited<ReturnType<typeof book>>) {
+  t.strictSame(
+    events.map(({ id, type, position }) => [id, type, position]),
+    [
+      [ids[0], 'Booked', marker - 2],
+      [ids[1], 'Sold', marker - 1]
+    ]
+  )
+  t.strictSame(events[0].data, {
+    sku: events[1].data.sku,
+    id: result,
+    at: '1970-01-01T00:00:00.000Z',
+    note: '-'
+  })
+}
+
+t.test('a decision returns its events and its result without a server', async t => {
+  const decider = await new Promise<Decider>(resolve =>
+    given(Added({ sku: 'tea', count: 1 }))
+      .when(async events => resolve(events))
+      .thenAppends()
+  )
+  checkBooking(t, await book(decider, 'tea', 'key'))
+})
+
 t.test('given, when and then', async t => {
   const sale = Sold({ sku: 'tea', buyer: 'ada' })
   const act = (events: Decider) => sell(events, 'tea', 'ada')
-  const inStock = given(added('tea', '1', { dozens: 1 })).when(act)
+  const inStock = given(Delivered({ sku: 'tea', dozens: 1 })).when(act)
   const soldOut = given(Added({ sku: 'coffee', count: 1 })).when(act)
   await inStock.thenAppends(sale)
   await soldOut.thenRejects('SOLD_OUT', { sku: 'tea' })
@@ -264,7 +334,7 @@ t.test('with a node', async t => {
 
   await t.test('earlier versions are upcast, and an unreadable event stops the decision', async t => {
     await events.append([
-      added('old', '0.0.1', { dozens: 1 }),
+      { ...added('old', '0.0.1', { dozens: 1 }), type: 'Delivered' },
       added('old', '2.1', { pairs: 1 }),
       Added({ sku: 'old', count: 1 })
     ])
@@ -275,6 +345,73 @@ t.test('with a node', async t => {
       message: `The Added event at position ${position} does not match its schema (count: `
     })
     await t.rejects(sell(events, 'new', 'ada'), /has version 4, but this application knows only up to 3/)
+  })
+
+  await t.test('a repeated decision returns the events and the result of the first', async t => {
+    const racing = await Promise.all(range(3).map(() => book(events, 'room', 'request')))
+    const all = [...racing, await book(events, 'room', 'request')]
+    for (const decided of all) checkBooking(t, decided)
+    t.equal(new Set(all.map(({ result }) => result)).size, 1)
+    t.equal(all.filter(({ isRepeat }) => isRepeat).length, 3)
+    t.strictSame(
+      Object.keys(all[3]!).sort(),
+      ['ids', 'isRepeat', 'marker', 'result'],
+      'no events in a response'
+    )
+    t.strictSame((await sell(events, 'room', 'room')).events, [])
+  })
+
+  await t.test('reads and handlers select a renamed event by both of its types', async t => {
+    const sku = 'renamed'
+    const from = await events.head()
+    await events.append([Delivered({ sku, dozens: 1 }), Sold({ sku, buyer: sku }), Added({ sku, count: 5 })])
+    const criteria = [{ types: [Added], tags: { sku } }]
+    const history = events.source(criteria)
+    const sourced = await collect(history)
+    t.strictSame(
+      sourced.map(({ type, version, data, position }) => [type, version, data.count, position - from]),
+      [
+        ['Added', '3', 12, 0],
+        ['Added', '3', 5, 2]
+      ]
+    )
+    for await (const event of events.stream({ criteria })) {
+      t.strictSame(event, sourced[0])
+      break
+    }
+    t.throws(() => events.source([{ types: [Added, Delivered] }]), /two definitions of Delivered/)
+
+    const seen = defineState('seen', { tag: 'sku', initial: 0 }).on([Added, Sold], count => count + 1)
+    t.strictSame(await events.load({ seen: seen(sku) }), { seen: 3 })
+    const handled: object[] = []
+    const running = await events.start(
+      defineSubscription('renamed', { from }).on([Added, Sold], data => handled.push(data))
+    )
+    await running.reached()
+    await running.stop()
+    t.strictSame(handled, [
+      { sku, count: 12 },
+      { sku, buyer: sku },
+      { sku, count: 5 }
+    ])
+
+    await events.append([Delivered({ sku, dozens: 1 })])
+    await t.rejects(
+      events.append([Sold({ sku, buyer: sku })], { condition: { criteria, marker: history.marker } }),
+      {
+        name: 'ConflictError'
+      }
+    )
+  })
+
+  await t.test('a time in seconds is refused', async t => {
+    const event = Added({ sku: 'early', count: 1 })
+    const seconds = Date.now() / 1000
+    const message = /which means 1970-01-.* multiply seconds by 1000/
+    for (const at of [seconds, Math.floor(seconds), new Date(seconds)])
+      await t.rejects(events.schedule(event, { at }), { name: 'TypeError', message })
+    await t.rejects(events.append([{ ...event, timestamp: Math.floor(seconds) }]), { message })
+    t.strictSame(await events.load({ left: stock('early') }), { left: 0 })
   })
 
   await t.test('an initial value never loses its class', async t => {

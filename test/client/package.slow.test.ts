@@ -36,6 +36,20 @@ t.test('the packed package', { timeout: 300_000 }, async t => {
     t.strictSame(imports, ['@bufbuild/protobuf/wire', '@grpc/grpc-js'])
   })
 
+  await t.test('an uncaught error shows readable code, and with source maps the sources', async t => {
+    writeFileSync(
+      join(directory, 'uncaught.mjs'),
+      "import { defineEvent } from 'myelin-client'\ndefineEvent('')"
+    )
+    const { output: plain } = await shell('node uncaught.mjs')
+    t.match(plain, /^ +return new TypeError\(`\$\{name\} must be .*`\);$/m)
+    const { output: mapped } = await shell('node --enable-source-maps uncaught.mjs')
+    const [, line] =
+      /at defineEvent \(.*myelin-client\/src\/client\/model\/event\.ts:(\d+):/.exec(mapped) ?? []
+    const source = readFileSync(join(repository, 'src/client/model/event.ts'), 'utf8').split('\n')
+    t.equal(source[Number(line) - 1], "  checkName('type', type)")
+  })
+
   await t.test('the demo runs, and comes with its source code', async t => {
     const demo = await DemoProcess.start(join(directory, 'node_modules/myelin/bin/myelin.cjs'), {
       cwd: directory

@@ -51,7 +51,7 @@ t.test('myelin-client works with the tools of an application', async t => {
     const bytes = files
       .map(file => statSync(join(installed, file)))
       .reduce((sum, stat) => sum + (stat.isFile() ? stat.size : 0), 0)
-    t.ok(bytes < 1_000_000, `${bytes} bytes`)
+    t.ok(bytes < 1_500_000, `${bytes} bytes`)
     t.ok(files.includes('LICENSE'))
     for (const linter of ['publint run --strict', 'attw'])
       await t.resolves(shell(bare, `${linter} ${await packed('myelin-client')}`), linter)

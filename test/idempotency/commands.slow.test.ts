@@ -102,7 +102,7 @@ t.test('an attempt that a retry has overtaken stores nothing, and succeeds too',
     }
     await near.events.decide(
       { earlier: { criteria: [{ types: [type] }], initial: 0, evolve: () => 0 } },
-      () => [{ type }]
+      () => [{ type, tags: {} }]
     )
   })
   const slow = near.commands.dispatch({ type, id: 'one' })

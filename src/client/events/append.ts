@@ -1,13 +1,13 @@
 /** Sends an append, and settles it if its outcome is unknown (ADRs 41 and 61). */
 import { type Rpc, rpcs } from '../../wire/generated/rpcs.js'
-import type { Appended } from '../api.js'
 import { isTransient, retrying, TimedRetry } from '../calls/retry.js'
 import type { Session } from '../calls/session.js'
 import { ConflictError, hasCode, MyelinError, OutcomeUnknownError, reasonOf } from '../errors.js'
 import { currentCommandId } from '../middleware/causation.js'
+import type { Outcome } from '../model/decision.js'
 import { type Finding, inspect } from './inspect.js'
 import type { Key, Receipts } from './receipts.js'
-import { keyedRequests, type Transaction } from './transaction.js'
+import { eventsOf, keyedRequests, type Transaction } from './transaction.js'
 
 /** The codes with which a call can end although its transaction is, or will be, committed. */
 const INCONCLUSIVE_CODES = ['AXONIQ-0001', 'AXONIQ-1500', 'AXONIQ-3001', 'AXONIQ-9500', 'AXONIQ-10003']
@@ -32,7 +32,7 @@ export class Append {
     this.#key = key
   }
 
-  async run(): Promise<Appended> {
+  async run(): Promise<Outcome> {
     const isRefused = (error: unknown) => isTransient(error) && !(error instanceof OutcomeUnknownError)
     try {
       return await retrying(new TimedRetry(this.session, this.#signal, isRefused), () => this.#sendFirst())
@@ -44,7 +44,7 @@ export class Append {
   }
 
   /** Makes an attempt while none can have been stored. Only then may the append get a new automatic key, or do without one. */
-  async #sendFirst(): Promise<Appended> {
+  async #sendFirst(): Promise<Outcome> {
     if (this.#isExplicit) return this.#send()
     this.#key = this.transaction.guard === undefined ? this.receipts.automaticKey() : undefined
     try {
@@ -61,7 +61,7 @@ export class Append {
   }
 
   /** Makes one attempt. Any error but `OutcomeUnknownError` and AXONIQ-6101 means that it stored nothing. */
-  async #send(): Promise<Appended> {
+  async #send(): Promise<Outcome> {
     const { transaction } = this
     if (this.#key !== undefined || this.#commandId !== undefined) {
       const receipt = await this.#commit(
@@ -70,7 +70,7 @@ export class Append {
       )
       const result = this.#stored(receipt.firstToken + receipt.count)
       if (!(receipt.isRepeat && this.#isExplicit)) return result
-      return { ...result, ids: await this.receipts.idsOf(receipt), isRepeat: true }
+      return { ...(await this.receipts.outcomeOf(receipt)), marker: result.marker }
     }
     if (transaction.isTagged)
       return this.#stored((await this.#commit(rpcs.DcbEventStore.Append)).consistencyMarker)
@@ -78,11 +78,12 @@ export class Append {
     return this.#stored(undefined)
   }
 
-  #stored(marker: number | undefined): Appended {
-    const { ids, isTagged } = this.transaction
+  #stored(marker: number | undefined): Outcome {
+    const { transaction } = this
+    const { ids, isTagged } = transaction
     const { reader } = this.receipts
     reader.knownHead = Math.max(reader.knownHead, marker ?? 0)
-    return { ids, marker: isTagged ? marker : undefined }
+    return { ids, marker: isTagged ? marker : undefined, readEvents: () => eventsOf(transaction, marker!) }
   }
 
   async #commit<Request, Response>(
@@ -108,7 +109,7 @@ export class Append {
    * Finds out what became of an attempt, or makes one that succeeds. The key or the guard lets at most one of them be stored. A conflict
    * that the server reports proves nothing here, because it may be a conflict with an uncommitted attempt. Only the stored events decide.
    */
-  async #settle(unknown: OutcomeUnknownError): Promise<Appended> {
+  async #settle(unknown: OutcomeUnknownError): Promise<Outcome> {
     const isUnsettled = (error: unknown) =>
       isTransient(error) || error instanceof ConflictError || error instanceof OutcomeUnknownError
     const outcome = await retrying(new TimedRetry(this.session, this.#signal, isUnsettled), async () => {
@@ -125,7 +126,7 @@ export class Append {
   }
 
   /** Repeats an attempt that has a key. Returns a conflict if no attempt can ever be stored. */
-  async #resend(): Promise<Appended | ConflictError> {
+  async #resend(): Promise<Outcome | ConflictError> {
     try {
       return await this.#send()
     } catch (error) {

@@ -1,6 +1,7 @@
 import type { Criterion as EncodedCriterion, Tag } from '../../wire/generated/dcb.js'
 import { checkArray, checkName, checkObject, checkString, invalid } from '../check.js'
-import type { Criteria, Criterion, Tags } from '../types.js'
+import { storedTypesOf } from '../model/versions.js'
+import type { Criteria, Criterion, EventReader, Tags } from '../types.js'
 
 export type EncodedCriteria = EncodedCriterion[]
 
@@ -31,9 +32,13 @@ export function encodeCriteria(criteria: Criteria): EncodedCriteria {
   })
 }
 
-function selectTypes(name: string, types: readonly string[]): string[] {
+function selectTypes(name: string, types: readonly (string | EventReader)[]): string[] {
   if (checkArray(name, types).length === 0) throw invalid(name, 'omitted or not empty', types)
-  return Array.from(types, type => checkName(`Each of ${name}`, type))
+  return Array.from(types).flatMap(type =>
+    typeof Object(type).parse === 'function'
+      ? storedTypesOf(type as EventReader)
+      : checkName(`Each of ${name}`, type)
+  )
 }
 
 function selectTags(name: string, tags: Tags): Tag[] {

@@ -3,6 +3,7 @@ import type {
   Appended,
   AppendOptions,
   BatchHandler,
+  Decided,
   DecideOptions,
   ReadOptions,
   ScheduleOptions,
@@ -24,6 +25,7 @@ import {
 import { ConflictError, OutcomeUnknownError } from '../errors.js'
 import { MESSAGE_MEMBERS } from '../messages.js'
 import { detached, sending } from '../middleware/chain.js'
+import { type Outcome, toAppended, toDecided } from '../model/decision.js'
 import { type DefinedEvent, isDefined, resolveEvent } from '../model/event.js'
 import { listStates, type State } from '../model/state.js'
 import { createRunner } from '../projections/create-runner.js'
@@ -48,6 +50,7 @@ import { changedKeys, RetryQueue } from './retry-queue.js'
 import { cancelSchedule, schedule } from './schedules.js'
 import { Subscription } from './subscription.js'
 import { toClassicEvent, toTransaction } from './transaction.js'
+import { parsing } from './typed-reads.js'
 
 type Appendable = NewEvent | DefinedEvent
 type NamedStates = Readonly<Record<string, State>>
@@ -72,7 +75,7 @@ export class EventsClient {
   async append(events: readonly Appendable[], options: AppendOptions = {}): Promise<Appended> {
     const { idempotencyKey } = checkOptions(options, 'condition', 'idempotencyKey')
     const key = explicitKey(idempotencyKey, false)
-    return this.#resolving(events, resolved => this.#append(resolved, options, key))
+    return toAppended(await this.#resolving(events, resolved => this.#append(resolved, options, key)))
   }
 
   /** Resolves the events that definitions have created. Plain events are passed on at once, before the caller can change them. */
@@ -88,33 +91,39 @@ export class EventsClient {
     events: readonly NewEvent[],
     { condition, signal }: AppendOptions,
     key: Key | undefined
-  ): Promise<Appended> {
+  ): Promise<Outcome> {
     const { session } = this
     const append = (sent: readonly NewEvent[]) =>
       new Append(session, this.#receipts, toTransaction(session, sent, condition), { key, signal }).run()
     return session.track(sending(session, 'append', events, append))
   }
 
-  async decide(states: NamedStates, decide: Decide, options: DecideOptions = {}): Promise<Appended> {
-    return this.session.track(
-      this.#decide(states, decide, checkOptions(options, 'attempts', 'idempotencyKey'))
-    )
+  async decide(states: NamedStates, decide: Decide, options: DecideOptions = {}): Promise<Decided> {
+    const { result } = checkOptions(options, 'attempts', 'idempotencyKey', 'result')
+    if (result !== undefined) checkFunction('result', result)
+    const outcome = await this.session.track(this.#decide(states, decide, options))
+    // An empty list of events would pass for a decision to do nothing.
+    if (outcome.isRepeat && outcome.ids.length === 0)
+      throw new OutcomeUnknownError(
+        `An earlier request with this idempotency key has stored its events before position ${outcome.marker}, but they could not be read. Repeat the request`
+      )
+    return toDecided(outcome, options)
   }
 
-  async #decide(states: NamedStates, decide: Decide, options: DecideOptions): Promise<Appended> {
+  async #decide(states: NamedStates, decide: Decide, options: DecideOptions): Promise<Outcome> {
     const { list, byName } = listStates(states)
     checkFunction('decide', decide)
     const { signal } = options
     const attempts = checkInteger('attempts', options.attempts ?? 10, 1)
     const key = explicitKey(options.idempotencyKey, true)
     const criteria = unionOf(list.map(state => state.criteria))
-    const attempt = async (): Promise<Appended | { conflict: ConflictError; keys: string[] }> => {
+    const attempt = async (): Promise<Outcome | { conflict: ConflictError; keys: string[] }> => {
       const { values, marker } = await this.#states.load(list, signal)
       // Looked up after the read, so that `decide` never sees the events of its own request.
       const earlier = key && (await this.#receipts.find(key.key, signal))
       if (earlier !== undefined) return earlier
       const events = checkArray('The result of decide', await decide(byName(values)))
-      if (events.length === 0) return { ids: [], marker }
+      if (events.length === 0) return { ids: [], marker, readEvents: () => [] }
       return this.#resolving(events, resolved =>
         this.#append(resolved, { condition: { criteria, marker }, signal }, key).catch(error => {
           // `append` never mistakes its own success for a conflict, so deciding again cannot repeat a decision that was stored.
@@ -140,7 +149,13 @@ export class EventsClient {
 
   source(criteria: Criteria, options: ReadOptions = {}): Sourced {
     const { from = 0, signal } = checkOptions(options, 'from')
-    return this.#reader.source(encodeCriteria(criteria), checkInteger('from', from), signal)
+    const stored = this.#reader.source(encodeCriteria(criteria), checkInteger('from', from), signal)
+    return {
+      ...parsing(criteria, { [Symbol.asyncIterator]: () => stored[Symbol.asyncIterator]() }),
+      get marker() {
+        return stored.marker
+      }
+    }
   }
 
   aggregate(
@@ -191,12 +206,12 @@ export class EventsClient {
     if (options.onPosition !== undefined) checkFunction('onPosition', options.onPosition)
     const encoded = 'criteria' in options ? encodeCriteria(criteria!) : undefined
     checkInteger('from', from)
-    return {
+    return parsing(criteria ?? 'all', {
       [Symbol.asyncIterator]: () =>
         encoded === undefined
           ? this.#reader.streamAll(options)
           : this.#reader.streamMatching(encoded, options)
-    }
+    })
   }
 
   async start(definition: Processor, options: Abortable = {}): Promise<RunningProcessor> {

@@ -1,10 +1,11 @@
 import { randomUUID } from 'node:crypto'
 import type { Receipt } from '../../wire/generated/receipts.js'
 import { rpcs } from '../../wire/generated/rpcs.js'
-import type { Appended } from '../api.js'
 import { retrying, TimedRetry } from '../calls/retry.js'
 import type { Session } from '../calls/session.js'
 import { hasCode } from '../errors.js'
+import type { Outcome } from '../model/decision.js'
+import type { StoredEvent } from '../types.js'
 import type { Reader } from './reader.js'
 
 /** How long the client does without automatic keys after one has failed. Each new try sends all concurrent appends twice. */
@@ -43,31 +44,36 @@ export class Receipts {
   }
 
   /** Returns the result of the append that has used an explicit key, if there was one. */
-  async find(key: string, signal: AbortSignal | undefined): Promise<Appended | undefined> {
+  async find(key: string, signal: AbortSignal | undefined): Promise<Outcome | undefined> {
     const receipt = await retrying(new TimedRetry(this.session, signal), async () => {
       const call = await this.session.open(rpcs.Receipts.Find, signal)
       call.write({ key })
       return call.response()
     })
-    if (!receipt.isRepeat) return undefined
-    return { ids: await this.idsOf(receipt), marker: receipt.firstToken + receipt.count, isRepeat: true }
+    return receipt.isRepeat ? this.outcomeOf(receipt) : undefined
   }
 
-  /** Reads the ids of a receipt's events. Returns none if they cannot be read, because the append has succeeded nevertheless. */
-  async idsOf({ firstToken, count }: Receipt): Promise<string[]> {
-    const ids: string[] = []
+  /** Reads a receipt's events. The outcome has none if they cannot be read, because the append has succeeded nevertheless. */
+  async outcomeOf({ firstToken, count }: Receipt): Promise<Outcome> {
+    const read: StoredEvent[] = []
     const timeout = new AbortController()
     const timer = this.session.options.clock.after(READ_TIMEOUT_MS, () => timeout.abort())
     try {
-      for await (const { id, position } of this.reader.streamAll({
+      for await (const event of this.reader.streamAll({
         from: firstToken,
         signal: timeout.signal
       }))
-        if (position !== firstToken + ids.length || ids.push(id) === count) break
+        if (event.position !== firstToken + read.length || read.push(event) === count) break
     } catch (error) {
       if (!hasCode(error, 'AXONIQ-1001')) this.session.report(error)
     }
     timer.cancel()
-    return ids.length === count ? ids : []
+    const events = read.length === count ? read : []
+    return {
+      ids: events.map(({ id }) => id),
+      marker: firstToken + count,
+      isRepeat: true,
+      readEvents: () => events
+    }
   }
 }

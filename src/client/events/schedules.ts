@@ -6,7 +6,7 @@ import type { ScheduleOptions } from '../api.js'
 import { encode } from '../calls/call.js'
 import { isTransient, retrying, TimedRetry } from '../calls/retry.js'
 import type { Session } from '../calls/session.js'
-import { checkDuration, checkInteger, checkName, checkObject, checkOptions, invalid } from '../check.js'
+import { checkDuration, checkInstant, checkName, checkObject, checkOptions, invalid } from '../check.js'
 import { OutcomeUnknownError, reasonOf } from '../errors.js'
 import type { Abortable, NewEvent } from '../types.js'
 import { isInconclusive } from './append.js'
@@ -20,7 +20,7 @@ export async function schedule(session: Session, event: NewEvent, options: Sched
   const isRelative = after !== undefined
   if (isRelative === (at !== undefined))
     throw invalid('options', 'an object with either at or after', options)
-  const dueMs = isRelative ? checkDuration('after', after) : checkInteger('at', at?.valueOf())
+  const dueMs = isRelative ? checkDuration('after', after) : checkInstant('at', at?.valueOf())
   const content =
     event?.tags === undefined
       ? ({ $case: 'event', value: encode(Event, toClassicEvent(session, 'event', event)) } as const)

@@ -6,9 +6,10 @@ import { asBuffer, encode } from '../calls/call.js'
 import type { Session } from '../calls/session.js'
 import { checkArray, checkInteger, checkName, checkObject, invalid } from '../check.js'
 import { MESSAGE_MEMBERS, toEnvelope } from '../messages.js'
-import type { AggregatePosition, Condition, NewEvent } from '../types.js'
+import type { AggregatePosition, Condition, NewEvent, StoredEvent } from '../types.js'
 import { type EncodedCriteria, encodeCriteria, encodeTags, matches } from './criteria.js'
 import type { Key } from './receipts.js'
+import { fromSequenced } from './stored-events.js'
 
 const EVENT_MEMBERS = [...MESSAGE_MEMBERS, 'tags', 'aggregate']
 /** Protobuf tag of `KeyedAppendRequest.event`. Its fields for tagged events are those of `AppendEventsRequest`. */
@@ -42,6 +43,16 @@ export function toTransaction(
   const transaction = isTagged ? tagged(session, events, condition) : classic(session, events)
   if (new Set(transaction.ids).size < events.length) throw new TypeError('Each event must have its own id')
   return transaction
+}
+
+/** Returns the events of a transaction with tags or a condition as a read would, given the position after its last one. */
+export function eventsOf({ requests }: Transaction, marker: number): StoredEvent[] {
+  return requests.map((request, i) =>
+    fromSequenced({
+      sequence: marker - requests.length + i,
+      event: AppendEventsRequest.decode(request).event[0]!.event
+    })
+  )
 }
 
 /** Returns the requests of a transaction for Receipts.Append. */

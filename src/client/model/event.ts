@@ -3,48 +3,58 @@ import { isDeepStrictEqual } from 'node:util'
 import { checkFunction, checkInteger, checkName, checkObject, invalid } from '../check.js'
 import { reasonOf } from '../errors.js'
 import { checkJson, stringify } from '../json.js'
-import type { AggregatePosition, Awaitable, Message, NewEvent, ReceivedMessage, Tags } from '../types.js'
+import type { AggregatePosition, Awaitable, EventReader, Message, NewEvent, Tags } from '../types.js'
 import { copyOf } from './copy.js'
-import { isPromise, type StandardSchema, validate } from './schema.js'
+import { checkPersonal, type FieldPath } from './personal.js'
+import { andThen, isPromise, type StandardSchema, validate } from './schema.js'
+import { type EventVersion, numberedVersions, versionNumberOf } from './versions.js'
 
-/** A stored event has a later version than its definition. That is the fault of this instance, and not of the event. */
+export type { EventReader }
+
+/** An event was written by a newer release of the application. The fault lies with this instance, not with the event. */
 export class NewerVersionError extends TypeError {}
 
-export interface EventOptions<Input, Data, TagKey extends string> {
+export interface EventOptions<Input, Data, TagKey extends string, Previous = never> {
   /** Validates the data when it is written, and again when it is read. Its output is stored. */
   readonly schema: StandardSchema<Input, Data>
   /** Returns the tags by which states select the event. An array gives a key several values, or none. Tags need a DCB context. */
   readonly tags?: ((data: Data) => Readonly<Record<TagKey, string | readonly string[]>>) | undefined
-  /** The version that `schema` describes. Defaults to 1. */
+  /**
+   * The fields that `Events.erase` masks, by the key of the tag that says whose they are, as in `{ patient: ['email', 'phones[*].number'] }`.
+   * If one version of an event has this option, all need it. `{}` means that a version has no such fields.
+   */
+  readonly personal?: NoInfer<{ readonly [Key in TagKey]?: readonly FieldPath<Data>[] }> | undefined
+  /** The definition of the version before this one. If its type is another, the event is renamed, and reads select both types. */
+  readonly previous?: (EventReader<Previous> & Versioned) | undefined
+  /** Converts the data of `previous`, which its schema has validated, to this version. It must be synchronous. */
+  readonly upcast?: NoInfer<(data: Previous) => Input> | undefined
+  /** The number that is stored with the event. Defaults to 1, or to the one after that of `previous`. */
   readonly version?: number | undefined
-  /** For each earlier version, a function that converts its data to the next version. It must be synchronous. */
-  // biome-ignore lint/suspicious/noExplicitAny: An earlier version has no schema. The result is validated.
-  readonly upcast?: Readonly<Record<number, (data: any) => unknown>> | undefined
 }
 
-/** What states and projections need from an event definition. */
-export interface EventReader<Data = unknown> {
-  readonly type: string
-  readonly upcast?: EventOptions<unknown, unknown, never>['upcast']
-  /** Returns the data of a stored event in the current version. Throws a `TypeError` if the event is newer, or does not match the schema. */
-  parse(
-    event: Pick<ReceivedMessage, 'id' | 'type' | 'version' | 'data'> & { readonly position?: number }
-  ): Awaitable<Data>
+export interface Versioned {
+  /** All versions of the event, from the first to the current one. */
+  readonly versions: readonly EventVersion[]
 }
 
 export interface EventDefinition<Type extends string, Input, Data, TagKey extends string>
-  extends EventReader<Data> {
+  extends EventReader<Data, Type>,
+    Versioned {
   /** Creates an event. It is validated when it is appended or scheduled. */
-  (data: Input): DefinedEvent
-  readonly type: Type
+  (data: Input): DefinedEvent<Type, Input, Data>
   readonly version: number
+  readonly versions: Versioned['versions']
   readonly schema: StandardSchema<Input, Data>
   readonly tags: EventOptions<Input, Data, TagKey>['tags']
 }
 
 /** An event that a definition has created. To add members, spread it: `{ ...OrderPlaced(data), metadata }`. */
-export interface DefinedEvent extends Pick<Message, 'data' | 'metadata' | 'id' | 'timestamp'> {
-  readonly definition: EventReader & {
+export interface DefinedEvent<Type extends string = string, Input = unknown, Data = unknown>
+  extends Pick<Message, 'metadata' | 'id' | 'timestamp'> {
+  readonly type: Type
+  /** As it was passed to the definition, before the schema has validated it. */
+  readonly data: Input
+  readonly definition: EventReader<Data> & {
     readonly version: number
     readonly schema: StandardSchema
     readonly tags: ((data: never) => Tags) | undefined
@@ -52,57 +62,77 @@ export interface DefinedEvent extends Pick<Message, 'data' | 'metadata' | 'id' |
   readonly aggregate?: AggregatePosition | undefined
 }
 
-/** Defines a type of event. Throws a `TypeError` if an earlier version has no upcaster. */
-export function defineEvent<Type extends string, Input, Data, TagKey extends string = never>(
+/** Defines a type of event, or its next version. Throws a `TypeError` if an earlier version has no upcaster. */
+export function defineEvent<
+  Type extends string,
+  Input,
+  Data,
+  TagKey extends string = never,
+  Previous = never
+>(
   type: Type,
-  options: EventOptions<Input, Data, TagKey>
+  options: EventOptions<Input, Data, TagKey, Previous>
 ): EventDefinition<Type, Input, Data, NoInfer<TagKey>> {
   checkName('type', type)
-  const {
-    schema,
-    tags,
-    version = 1,
-    upcast = {}
-  } = checkObject('options', options, ['schema', 'tags', 'version', 'upcast'])
+  checkObject('options', options, ['schema', 'tags', 'personal', 'previous', 'upcast', 'version'])
+  const { schema, tags, personal, previous, upcast, version = (previous?.version ?? 0) + 1 } = options
   if (typeof schema?.['~standard']?.validate !== 'function')
     throw invalid(`The schema of ${type}`, 'a Standard Schema, such as one of Zod or Valibot', schema)
   if (tags !== undefined) checkFunction(`The tags of ${type}`, tags)
-  checkInteger(`The version of ${type}`, version, 1)
-  for (let earlier = 1; earlier < version; earlier++)
-    checkFunction(`upcast[${earlier}] of ${type}`, upcast[earlier])
-  if (Object.keys(upcast).length >= version)
-    throw new TypeError(
-      `${type} has an upcaster for a version that is not before ${version}. Raise its version`
-    )
+  if (previous !== undefined && !Array.isArray(previous?.versions))
+    throw invalid(`The previous version of ${type}`, 'a result of defineEvent', previous)
+  const namesake = previous?.versions.findLast(each => each.type === type)
+  checkInteger(`The version of ${type}`, version, (namesake?.version ?? 0) + 1)
 
-  const parse: EventReader<Data>['parse'] = event => {
-    if (event.type !== type) throw invalid('event.type', `'${type}'`, event.type)
-    const name = () =>
-      `The ${type} event ${event.position === undefined ? event.id : `at position ${event.position}`}`
-    // Events that were written without a definition have no version, or Axon Framework's default of 0.0.1.
-    const stored = Math.max(1, Number.parseInt(event.version, 10) || 1)
-    if (stored > version)
+  const current = { type, version, schema, personal: personal as EventVersion['personal'] }
+  const versions =
+    previous === undefined
+      ? numberedVersions(current, upcast)
+      : [...previous.versions, { ...current, upcast: checkFunction(`The upcaster of ${type}`, upcast) }]
+  checkPersonal(versions)
+  const parse = (event => parseEvent(versions, event)) as EventReader<Data>['parse']
+  const definition = { type, version, versions, schema, tags, parse }
+  return Object.assign((data: Input) => ({ definition, type, data }), definition)
+}
+
+/** Validates a stored event by the schema of its version, and then upcasts and validates it for each later one. */
+function parseEvent(versions: readonly EventVersion[], event: Parameters<EventReader['parse']>[0]) {
+  const name = () =>
+    `The ${event.type} event ${event.position === undefined ? event.id : `at position ${event.position}`}`
+  const stored = versionNumberOf(event.version)
+  const first = versions.findIndex(({ type, version }) => type === event.type && version === stored)
+  if (first < 0) {
+    const newest = versions.findLast(({ type }) => type === event.type)?.version
+    if (newest === undefined) throw invalid('event.type', `'${versions.at(-1)!.type}'`, event.type)
+    if (stored > newest)
       throw new NewerVersionError(
-        `${name()} has version ${stored}, but this application knows only up to ${version}. Update the application`
+        `${name()} has version ${stored}, but this application knows only up to ${newest}. Update the application`
       )
-    // An upcaster may change its argument, and a retry parses the same event again.
-    let data = stored < version ? copyOf(event.data) : event.data
-    for (let from = stored; from < version; from++)
-      try {
-        data = upcast[from]!(data)
-        if (isPromise(data)) throw new TypeError('An upcaster must not be asynchronous')
-      } catch (cause) {
-        throw new TypeError(`${name()} cannot be upcast from version ${from}: ${reasonOf(cause)}`, { cause })
-      }
-    return validate(
-      schema,
-      data,
-      issues =>
-        `${name()} does not match its schema (${issues}). Add a version with an upcaster, or relax the schema, as an erased field requires`
-    )
+    throw new TypeError(`${name()} has version ${stored}, which its definition lacks. Add it with previous`)
   }
-  const definition = { type, version, schema, tags, upcast, parse }
-  return Object.assign((data: Input) => ({ definition, data }), definition)
+
+  function parseFrom(index: number, input: unknown): Awaitable<unknown> {
+    const { schema, version } = versions[index]!
+    const next = versions[index + 1]
+    const explain = (issues: string) =>
+      `${name()} does not match ${next ? `the schema of version ${version}` : 'its schema'} (${issues}). Add a version with an upcaster, or relax the schema, as an erased field requires`
+    const valid = schema === undefined ? input : validate(schema, input, explain)
+    if (next === undefined) return valid
+    return andThen(valid, data => {
+      let upcast: unknown
+      try {
+        upcast = next.upcast!(data as never)
+        if (isPromise(upcast)) throw new TypeError('An upcaster must not be asynchronous')
+      } catch (cause) {
+        throw new TypeError(`${name()} cannot be upcast from version ${version}: ${reasonOf(cause)}`, {
+          cause
+        })
+      }
+      return parseFrom(index + 1, upcast)
+    })
+  }
+  // An upcaster may change its argument, and a retry parses the same event again.
+  return parseFrom(first, first < versions.length - 1 ? copyOf(event.data) : event.data)
 }
 
 export function isDefined(event: NewEvent | DefinedEvent): event is DefinedEvent {
@@ -117,7 +147,8 @@ export async function resolveEvent(event: NewEvent | DefinedEvent): Promise<NewE
   if (!isDefined(event)) return event
   const { definition, ...members } = event
   const { type, version, schema, tags } = definition
-  checkObject(type, members, ['data', 'metadata', 'id', 'timestamp', 'aggregate'])
+  checkObject(type, members, ['type', 'data', 'metadata', 'id', 'timestamp', 'aggregate'])
+  if ((event.type ?? type) !== type) throw invalid(`The type of a ${type} event`, 'unchanged', event.type)
   const output = await validate(schema, event.data, issues => `The data of ${type} is not valid: ${issues}`)
   const json = stringify(type, output)
   const restored = await validate(

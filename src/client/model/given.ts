@@ -1,7 +1,7 @@
 /** Tests a decision without a server. Events are validated, encoded, selected and upcast by the same code as in production. */
 import { AssertionError, deepStrictEqual } from 'node:assert'
 import type { TaggedEvent } from '../../wire/generated/dcb.js'
-import type { Decider } from '../api.js'
+import type { DecideOptions, Decider } from '../api.js'
 import { checkArray } from '../check.js'
 import { Rejection } from '../errors.js'
 import { encodeCriteria, matches } from '../events/criteria.js'
@@ -9,6 +9,7 @@ import { fromSequenced } from '../events/stored-events.js'
 import { toTaggedEvent } from '../events/transaction.js'
 import { resolveOptions } from '../options.js'
 import type { NewEvent } from '../types.js'
+import { toDecided } from './decision.js'
 import { type DefinedEvent, resolveEvent } from './event.js'
 import { initialOf, listStates, type State } from './state.js'
 
@@ -27,7 +28,7 @@ export interface When {
   thenRejects(code: string, data?: unknown): Promise<void>
 }
 
-/** Starts a test with the events that are already stored. Write an event of an earlier version as `{ type, version, tags, data }`. */
+/** Starts a test with the events that are already stored. They may be of earlier versions. */
 export function given(...history: readonly AnyEvent[]): Given {
   return {
     when(act) {
@@ -68,10 +69,16 @@ function createDecider(log: TaggedEvent[]): Decider {
   }
   return {
     load,
-    decide(states, decide) {
+    decide(states, decide, options = {}) {
       const appended = previous.then(async () => {
         const events = await encodeAll(checkArray('The result of decide', await decide(await load(states))))
-        return { ids: events.map(({ event }) => event!.identifier), marker: log.push(...events) }
+        const stored = events.map(({ event }, i) => fromSequenced({ sequence: log.length + i, event }))
+        const outcome = {
+          ids: stored.map(({ id }) => id),
+          marker: log.push(...events),
+          readEvents: () => stored
+        }
+        return toDecided(outcome, options as DecideOptions) as never
       })
       previous = appended.catch(() => {})
       return appended

@@ -3,10 +3,10 @@ import { createHash } from 'node:crypto'
 import { inspect } from 'node:util'
 import { checkInteger, checkName, checkObject, checkString, invalid } from '../check.js'
 import { reasonOf } from '../errors.js'
-import type { Awaitable, Criteria, Schema, StoredEvent } from '../types.js'
+import type { Awaitable, Criteria, DataReadBy, Schema, StoredEvent } from '../types.js'
 import { copyOf } from './copy.js'
 import type { EventReader } from './event.js'
-import { checkComplete, type Handlers, withHandler } from './handlers.js'
+import { checkComplete, type Handlers, type OneOrMore, withHandler } from './handlers.js'
 import { andThen } from './schema.js'
 
 const EVENTS_PER_SNAPSHOT = 50
@@ -46,10 +46,18 @@ type IdOf<Tag> = Tag extends string ? string : Readonly<Record<KeysOf<Tag>, stri
 export interface StateDefinition<T, Tag> {
   /** Returns the state of one entity, given the value of its tag, or an object with the values of its tags. */
   (id: IdOf<Tag>): DefinedState<T>
-  /** Returns a definition that also handles this type of event, which must have the state's tags. The handler returns the next value. */
-  on<Data>(
-    event: EventReader<Data> & { readonly tags: ((data: never) => Record<KeysOf<Tag>, unknown>) | undefined },
-    handler: (value: T, data: Data, context: { readonly event: StoredEvent; readonly id: IdOf<Tag> }) => T
+  /** Returns a definition that also handles one or more types of event, which must have the state's tags. The handler returns the next value. */
+  on<
+    Reader extends EventReader & {
+      readonly tags: ((data: never) => Record<KeysOf<Tag>, unknown>) | undefined
+    }
+  >(
+    event: OneOrMore<Reader>,
+    handler: (
+      value: T,
+      data: DataReadBy<Reader>,
+      context: { readonly event: StoredEvent; readonly id: IdOf<Tag> }
+    ) => T
   ): StateDefinition<T, Tag>
 }
 
@@ -105,7 +113,7 @@ function define(
     }
   }
 
-  const on = (event: EventReader, handle: Handler) =>
+  const on = (event: OneOrMore<EventReader>, handle: Handler) =>
     define(name, options, withHandler(name, handlers, event, handle))
   return Object.assign(stateOf, { on })
 }
@@ -116,7 +124,7 @@ function fingerprintOf(initial: unknown, handlers: Handlers<Handler>): string {
     typeof initial === 'function' ? `${initial}` : inspect(initial, IN_FULL)
   )
   for (const { event, handle } of handlers.values())
-    hash.update(`${Object.entries(event.upcast ?? {})} ${handle}`)
+    hash.update(`${event.versions?.map(({ upcast }) => upcast)} ${handle}`)
   return hash.digest('hex').slice(0, 16)
 }
 

@@ -3,8 +3,8 @@
 import { checkFunction, checkInteger, checkName, checkObject } from '../check.js'
 import { type RetryOptions, toRetryPolicy } from '../events/retry-policy.js'
 import type { EventReader } from '../model/event.js'
-import { type Handlers, withHandler } from '../model/handlers.js'
-import type { Abortable, Duration, StoredEvent, SubscribeOptions } from '../types.js'
+import { type Handlers, type OneOrMore, withHandler } from '../model/handlers.js'
+import type { Abortable, DataReadBy, Duration, StoredEvent, SubscribeOptions } from '../types.js'
 import type { ProjectionStore } from './store.js'
 
 const STREAM_OPTIONS = ['segments', 'policy', 'batchSize', 'parkWhen', 'retry'] as const
@@ -39,10 +39,10 @@ export interface Processor<Context = unknown, TagKey extends string = never> {
   readonly name: string
   readonly options: SubscriptionOptions & Partial<ProjectionOptions<unknown>> & { initial?(): unknown }
   readonly handlers: Handlers<EventHandler<unknown, unknown>>
-  /** Returns a definition that also handles this type of event, which must have the tag of the policy. */
-  on<Data>(
-    event: EventReader<Data> & { readonly tags?: ((data: never) => Record<TagKey, unknown>) | undefined },
-    handle: EventHandler<Data, Context>
+  /** Returns a definition that also handles one or more types of event, which must have the tag of the policy. */
+  on<Reader extends EventReader & { readonly tags?: ((data: never) => Record<TagKey, unknown>) | undefined }>(
+    event: OneOrMore<Reader>,
+    handle: EventHandler<DataReadBy<Reader>, Context>
   ): Processor<Context, TagKey>
 }
 

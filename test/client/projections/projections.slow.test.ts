@@ -228,7 +228,7 @@ await t.test('an erasure notice waits for the earlier events of all segments', a
     const running = await events.start(
       defineSubscription(name, { ...SEGMENTED, from: 'head' })
         .on(Counted, ({ n }) => thaw.opened.then(() => calls.push(n)))
-        .on<unknown>(Notice, () => calls.push('notice'))
+        .on(Notice, () => calls.push('notice'))
     )
     // The event belongs to segment 1, and the notice to segment 0.
     await append(1)
