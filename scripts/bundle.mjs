@@ -4,7 +4,7 @@
 import { createHash } from 'node:crypto'
 import { cpSync, existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
-import { join, posix } from 'node:path'
+import { basename, join, posix } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { build } from 'esbuild'
 import { bundledLibraries, licenseTexts, REQUIRE_BANNER } from './packaging/libraries.mjs'
@@ -36,15 +36,15 @@ const dropUnusedModules = {
   }
 }
 
-/** An esbuild plugin that leaves the generated codecs out of a source map, two thirds of which they would be, by giving them an empty one. */
+/** An esbuild plugin that leaves the generated codecs out of a source map, two thirds of which they would be, by mapping only their start. */
 const unmapCodecs = {
   name: 'unmap-codecs',
   setup(builder) {
-    const empty = btoa(JSON.stringify({ version: 3, sources: [''], mappings: 'A' }))
-    builder.onLoad({ filter: /wire.generated.[^.]+\.ts$/ }, ({ path }) => ({
-      contents: `${readFileSync(path, 'utf8')}\n//# sourceMappingURL=data:application/json;base64,${empty}`,
-      loader: 'ts'
-    }))
+    builder.onLoad({ filter: /wire.generated.[^.]+\.ts$/ }, ({ path }) => {
+      const map = { version: 3, sources: [basename(path)], sourcesContent: [''], mappings: 'AAAA' }
+      const url = `data:application/json;base64,${btoa(JSON.stringify(map))}`
+      return { contents: `${readFileSync(path, 'utf8')}\n//# sourceMappingURL=${url}`, loader: 'ts' }
+    })
   }
 }
 

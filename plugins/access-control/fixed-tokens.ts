@@ -14,8 +14,8 @@ import { ROLES } from '../../src/wire/index.js'
 const PREFIX = 'axoniq.axonserver.accesscontrol'
 const CHARACTERS_MIN = 16
 
-/** `ADMIN` covers `BACKUP`, and a node of release 0.5 would refuse a forwarded call whose caller has a role that it does not know. */
-const ALL_ROLES = ROLES.filter(role => role !== 'BACKUP')
+/** Other roles cover these two, and a node of release 0.5 would refuse a forwarded call whose caller has a role that it does not know. */
+const ALL_ROLES = ROLES.filter(role => role !== 'BACKUP' && role !== 'ERASE')
 
 const OWNER_ONLY = 0o600
 const READABLE_BY_OTHERS = 0o044

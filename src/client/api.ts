@@ -1,5 +1,5 @@
 import type { Rpc } from '../wire/generated/rpcs.js'
-import type { DefinedEvent } from './model/event.js'
+import type { DefinedEvent, Versioned } from './model/event.js'
 import type { States } from './model/state.js'
 import type { Processor, ReachedOptions, RunningProcessor } from './projections/definition.js'
 import type {
@@ -11,6 +11,7 @@ import type {
   Condition,
   Criteria,
   DataOf,
+  DataReadBy,
   Duration,
   EventReader,
   EventType,
@@ -72,15 +73,14 @@ export type DecidedEvents<Events extends readonly unknown[]> = {
   readonly [Index in keyof Events]: DecidedEvent<Events[Index]>
 }
 
-type DecidedEvent<Event> = { readonly position: number } & (Event extends DefinedEvent<
-  infer Type,
-  unknown,
-  infer Data
->
-  ? ReceivedMessage<Type, Payload<Data>>
-  : Event extends { readonly type: infer Type extends string }
-    ? ReceivedMessage<Type, 'data' extends keyof Event ? Payload<Event['data']> : undefined>
-    : never)
+type DecidedEvent<Event> = Event extends { readonly type: string }
+  ? ReceivedMessage<Event['type'], Payload<DataIn<Event>>> & { readonly position: number }
+  : never
+type DataIn<Event> = Event extends { readonly definition: infer Reader }
+  ? DataReadBy<Reader>
+  : Event extends { readonly data?: infer Data }
+    ? Data
+    : undefined
 
 type DefinedCriteria<S> = readonly TypedCriterion<S, EventReader>[]
 type SelectedBy<Criteria extends DefinedCriteria<unknown>> = ParsedEvent<Criteria[number]['types'][number]>
@@ -146,6 +146,16 @@ export interface Events<S = Schema> extends Decider<S> {
     which: { readonly key: string } | { readonly token: string },
     options?: Abortable
   ): Promise<void>
+  /**
+   * Permanently masks the `personal` fields of the stored and scheduled events with a tag, in all their versions, and appends `Erased`. It
+   * is safe to repeat. `events` must cover every event with the tag; a type's name says that it has no personal fields. Nothing changes if a
+   * version is not covered (AXONIQ-2311), or if a schema refuses its masks (`TypeError`). Needs the role ERASE, besides reading events.
+   */
+  erase(
+    tag: { readonly [Key in keyof Tags<S>]?: string },
+    events: readonly ((EventReader & Versioned) | string)[],
+    options?: Abortable
+  ): Promise<Erasure>
   /** Returns the position that the next event will have. */
   head(options?: Abortable): Promise<number>
   /**
@@ -213,6 +223,15 @@ export interface DecideOptions<Events = readonly StoredEvent[], Result = unknown
   readonly attempts?: number | undefined
   /** Identifies the request. Once it has stored events, a repeat gets the first result instead of deciding again. */
   readonly idempotencyKey?: string | undefined
+}
+
+export interface Erasure {
+  /** The number of stored and scheduled events that this call has changed. */
+  readonly count: number
+  /** Pass it to `reached`, to wait until a projection has handled `Erased`. */
+  readonly marker: number
+  /** Describes the tags, undeclared fields and copies that may still hold an erased value. A repeat no longer knows the values. */
+  readonly remaining: readonly string[]
 }
 
 export interface ReadOptions extends Abortable {

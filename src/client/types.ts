@@ -161,14 +161,14 @@ export interface EventReader<Data = unknown, Type extends string = string> {
   ): Awaitable<Data>
 }
 
+// Conditions here spell out a small shape instead of `EventReader`. Otherwise the compiler finds two copies of the package incompatible.
 /** The data that a definition reads. For a union of definitions, it is the union of their data. */
-export type DataReadBy<Reader> = Reader extends EventReader<infer Data> ? Data : never
+export type DataReadBy<Reader> = Reader extends { parse(event: never): infer Data } ? Awaited<Data> : never
 
 /** An event that was selected by its definition. `type`, `version` and `data` are the current ones, and `bytes` is as stored. */
-export type ParsedEvent<Reader> =
-  Reader extends EventReader<infer Data, infer Type>
-    ? ReceivedMessage<Type, Data> & { readonly position: number }
-    : never
+export type ParsedEvent<Reader> = Reader extends { readonly type: string }
+  ? ReceivedMessage<Reader['type'], DataReadBy<Reader>> & { readonly position: number }
+  : never
 
 /** Matches the events that have all of the tags and any of the types. Either may be omitted, but neither may be empty or undefined. */
 export type Criterion<S = Schema> =

@@ -191,6 +191,18 @@ t.test('a DCB context', async () => {
   await readHttp('/v2/dcbEvents/source?context=tagged', 5, post([]))
 })
 
+t.test('the preview of an erasure', async () => {
+  const client = clients.tagged
+  await client.events.append([{ type: 'P', data: { name: 'Ada', stage: 'SENT' }, tags: { person: 'p' } }])
+  const version = [{ type: 'P', number: 1, path: ['name'] }]
+  await read(
+    client,
+    rpcs.PersonalData.Erase,
+    [{ tagKey: 'person', tagValue: 'p', version, isPreview: true }],
+    1
+  )
+})
+
 const WITHOUT_CONTENT =
   /StreamControl|States\/SaveSnapshot|\/(Cancel\w+|Get(Status|Head|Tail|SequenceAt|Tags|\w+Token|TokenAt)|(Add|Remove)Tags|Delete(DcbSnapshots)?|Find|ArmCopy|ReadHighestSequenceNr|Compact|(Create|Delete|Update|Reset)Stream|ListStreams|ListEncryptedFields)$/
 

@@ -76,6 +76,7 @@ t.test('the packed package', { timeout: 300_000 }, async t => {
     const pages = [
       { context: 'bank', path: 'docs/reference/client.md', first: ['The context has 0 events'] },
       { context: 'accounts', path: 'docs/reference/client-model.md', first: [] },
+      { context: 'clinic', path: 'docs/how-to/forget-a-person.md', first: [] },
       { context: 'shop', path: 'README.md', first: [] }
     ]
     const output: string[] = []

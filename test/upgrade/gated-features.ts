@@ -347,7 +347,8 @@ export const GATED_FEATURES: readonly GatedFeature[] = [
   },
   ...[
     { name: 'the expiry of a token', options: ['-r', 'MONITOR@default', '--expires', '90d'] },
-    { name: 'the role BACKUP', options: ['-r', 'BACKUP'] }
+    { name: 'the role BACKUP', options: ['-r', 'BACKUP'] },
+    { name: 'the role ERASE', options: ['-r', 'ERASE@default'] }
   ].map(({ name, options }, i) => ({
     name,
     since: '1.0.0',
@@ -359,7 +360,7 @@ export const GATED_FEATURES: readonly GatedFeature[] = [
       return 'registered'
     },
     accepted: /^registered$/,
-    refused: /Nothing was changed.*(expiry|the role BACKUP).*upgrade .*node-3/
+    refused: /Nothing was changed.*(expiry|the role (BACKUP|ERASE)).*upgrade .*node-3/
   })),
   {
     name: 'importing events',

@@ -47,6 +47,8 @@ export interface CopySearch {
   readonly hasLostEvents: boolean
   /** Collects the descriptions of the copies that may hold the data, but stay as they are. */
   readonly remaining: Set<string>
+  /** Accounts for the memory of a scheduled event's new content, or throws. */
+  hold?(bytes: number): void
 }
 
 export class Copies {
@@ -123,7 +125,8 @@ const INSPECTORS = { event: inspectScheduled, snapshot: inspectSnapshot, dcbSnap
 function inspectScheduled(item: StoredItem, search: CopySearch, copies: Copies): void {
   const { subject, masking, remaining } = search
   const original = item.content!.value
-  const { type } = READ.event(original).message!.payload
+  const { payload } = READ.event(original).message!
+  const { type } = payload
   if (type === BLANK_TYPE) return
   const literalsIn = (event: Buffer) => literalsOf(READ.event(event).message!, event)
   const literals = literalsIn(original)
@@ -139,10 +142,12 @@ function inspectScheduled(item: StoredItem, search: CopySearch, copies: Copies):
   const masked =
     isAttributed && masking ? maskEvent(original, [...masking.fields, ...copied], identity) : undefined
   const erased = masking ? masked : isAttributed && item.tag.length === 0 && { event: blankEvent(original) }
-  if (masked !== undefined) masking!.add(type, masked)
+  if (masked !== undefined) masking!.add(payload, masked)
   const event = erased ? erased.event : undefined
-  if (event !== undefined)
+  if (event !== undefined) {
+    search.hold?.(event.length)
     copies.scheduled.push({ ...item, tag: [], content: { $case: 'event', value: event } })
+  }
 
   const mayBeSubjects = isAttributed || literals.some(each => mayIdentify(each, subject))
   const mayHaveField = () => !masking || maskEvent(original, withoutReplacements(masking))?.found.size !== 0

@@ -6,19 +6,12 @@ import { responsesOf } from '../../../src/cli/commands/admin/grpc-connection.js'
 import { confirmName } from '../../../src/cli/commands/admin/prompts.js'
 import { type ParsedArguments, UsageError } from '../../../src/cli/options.js'
 import { counted, Progress } from '../../../src/cli/progress.js'
-import { type Client, isTransient, MyelinError, Rejection, rpcs } from '../../../src/client/index.js'
+import { type Client, MyelinError, Rejection, rpcs } from '../../../src/client/index.js'
 import { formatList } from '../../../src/kernel/index.js'
 import { type Transformation, TransformationState } from '../../../src/wire/generated/event.js'
-import { eraseCopies, findCopies } from './copies.js'
-import {
-  applyErasure,
-  cancelErasure,
-  isErasure,
-  newestTransformation,
-  prepareErasure,
-  resumedTokens,
-  startCompaction
-} from './erasure.js'
+import { findCopies } from './copies.js'
+import { cancelErasure, isErasure, newestTransformation, resumedTokens, startCompaction } from './erasure.js'
+import { Execution, POLL_INTERVAL_MS, retrying } from './execution.js'
 import { type Field, parseField } from './fields.js'
 import { fetchEncryptionRules } from './identifiers.js'
 import { fetchMemberProgress, type MemberProgress } from './members.js'
@@ -37,12 +30,8 @@ import { Masking, sampleVersions, selectMasked, selectWhole } from './stored-eve
 const { ACTIVE, APPLYING } = TransformationState
 const EXIT_CODES = { noMatch: 3, unfinished: 4, refused: 5, interrupted: 130 }
 const DEFAULT_TIMEOUT_MS = 60_000
-const POLL_INTERVAL_MS = 200
-/** How long a step is repeated after a lost connection or a change of leader. */
-const RETRY_MS = 30_000
 /** An event is too large, or the upgrade is not complete. */
 const REFUSAL_CODES = ['AXONIQ-2001', 'AXONIQ-2311']
-const POSITIONS_PER_NOTICE = 1000
 const READ_MODELS =
   "Also remove it from your applications' read models and caches; see docs/how-to/forget-a-person.md."
 
@@ -148,9 +137,8 @@ class EraseRun {
   async erase(conditions: string | undefined): Promise<Result> {
     const { args, server, client, context, subject, fields, warn, terminal } = this.deps
     // An empty transaction tests the permission. Once the events are erased, a repeated search could not tell whom they were about.
-    if (args.has('notify'))
-      await this.#retrying(() => responsesOf(client.call(rpcs.EventStore.AppendEvent, [])))
-    const plan = await this.#retrying(() => this.#plan(conditions))
+    if (args.has('notify')) await retrying(() => responsesOf(client.call(rpcs.EventStore.AppendEvent, [])))
+    const plan = await retrying(() => this.#plan(conditions))
     const { selection, copies, search } = plan
     const { masking, remaining } = search
     const skipped = selection.skippedTokens.length
@@ -200,17 +188,18 @@ class EraseRun {
     for (const text of [preview, ...objections]) warn(text)
     if (hasWork) await confirmName(args, context, 'This cannot be undone.')
     const signal = terminal.interruption()
+    const execution = this.#execution(signal)
     try {
-      const id = hasWork ? await this.#execute(plan, signal) : plan.earlier!.transformationId!.id
+      const id = hasWork ? await execution.erase(plan, plan.resumed) : plan.earlier!.transformationId!.id
       const late = [...remaining].slice(counts.unattributed.length)
       if (late.length > 0) {
         warnings.push(`Warning: These may hold the same data too, and have not been erased:${list(late)}`)
         warn(warnings.at(-1)!)
         counts.unattributed = [...remaining]
       }
-      if (args.has('notify') && isMatching) await this.#notify(selection, signal)
+      if (args.has('notify') && isMatching) await execution.notify(plan, fields)
       else if (args.has('notify')) warn('Nothing matches, so no event myelin.Erased was appended.')
-      const { unfinished, wasFinished } = await this.#retrying(() => this.#compact(id, signal), signal)
+      const { unfinished, wasFinished } = await retrying(() => this.#compact(id, signal), signal)
       const what = fields.length > 0 ? `${formatList(fields.map(({ text }) => text))} in ` : ''
       const lines = [
         hasWork
@@ -306,43 +295,6 @@ class EraseRun {
     return masking ? selectMasked(client, found.allTokens, masking, progress) : found
   }
 
-  /** Erases the events and their copies, and returns the id of the last transformation. */
-  async #execute(plan: Plan, signal: AbortSignal): Promise<string> {
-    const { selection, search, resumed } = plan
-    const { client, server, context } = this.deps
-    // Even an erasure of copies alone gets a transformation, which records it and lets the members report their progress.
-    let id = await this.#transform(resumed ?? selection.tokens, plan, signal)
-    if (resumed !== undefined && resumed.length < selection.tokens.length)
-      id = await this.#transform(selection.tokens.slice(resumed.length), undefined, signal)
-
-    // Applications may have made new copies of the old content in the meantime.
-    const progress = this.#progress('Erasing', 'copies')
-    const late = await this.#retrying(() => findCopies(client, search, progress, signal), signal)
-    if (late.snapshotCount + late.scheduled.length === 0) return id
-    await this.#retrying(() => eraseCopies(client, late, search, progress, signal), signal)
-    // A compaction that began earlier does not cover them, yet it would complete the record.
-    return isCompacted(await fetchMemberProgress(server, context, id))
-      ? this.#transform([], undefined, signal)
-      : id
-  }
-
-  async #transform(
-    tokens: readonly number[],
-    findings: Findings | undefined,
-    signal: AbortSignal
-  ): Promise<string> {
-    const { client, fields } = this.deps
-    const retrying = <T>(step: () => Promise<T>) => this.#retrying(step, signal)
-    const preparing = this.#progress('Preparing', 'events')
-    const id = await retrying(() => prepareErasure(client, { tokens, fields }, preparing, signal))
-    // Copies go first. Once the events are erased, a repeated run would no longer know their aggregates and values.
-    const erasing = this.#progress('Erasing', 'copies')
-    if (findings) await retrying(() => eraseCopies(client, findings.copies, findings.search, erasing, signal))
-    await retrying(() => applyErasure(client, id, tokens.length, signal))
-    await retrying(() => this.#awaitApplied(id, signal))
-    return id
-  }
-
   /** An open erasure blocks all other transformations, so one that the server will not accept is not left behind. */
   async #cancelIfRefused(error: unknown): Promise<boolean> {
     const isInvalid = error instanceof MyelinError && REFUSAL_CODES.includes(error.code)
@@ -353,35 +305,16 @@ class EraseRun {
     )
   }
 
-  /** Appends the events `myelin.Erased`. They have no tags and no aggregate, so they belong to no entity. */
-  async #notify({ tokens, erasedTokens }: Selection, signal: AbortSignal): Promise<void> {
-    const { client, subject, fields } = this.deps
-    const common = {
-      ...(subject?.key === undefined
-        ? { aggregate: subject?.id }
-        : { tag: { key: subject.key, value: subject.id } }),
-      fields: fields.map(({ text }) => text)
-    }
-    const positions = [...tokens, ...erasedTokens].sort((a, b) => a - b)
-    do {
-      const data = { ...common, positions: positions.splice(0, POSITIONS_PER_NOTICE) }
-      await this.#retrying(() => client.events.append([{ type: 'myelin.Erased', data }], { signal }), signal)
-    } while (positions.length > 0)
-  }
-
-  /** Repeats a step that a lost connection or a change of leader has interrupted. The step must be safe to repeat. */
-  async #retrying<T>(step: () => Promise<T>, signal?: AbortSignal): Promise<T> {
-    let endMs: number | undefined
-    for (;;) {
-      try {
-        return await step()
-      } catch (error) {
-        endMs ??= performance.now() + RETRY_MS
-        const isUnknown = error instanceof MyelinError && error.code === 'AXONIQ-10003'
-        if (!(isTransient(error) || isUnknown) || performance.now() >= endMs) throw error
-        await delay(POLL_INTERVAL_MS, undefined, { signal })
-      }
-    }
+  #execution(signal: AbortSignal): Execution {
+    const { client, server, context, fields } = this.deps
+    return new Execution({
+      client,
+      fields,
+      signal,
+      progress: (label, unit) => this.#progress(label, unit),
+      awaitApplied: id => this.#awaitApplied(id, signal),
+      mayBeCompacted: async id => isCompacted(await fetchMemberProgress(server, context, id))
+    })
   }
 
   async #awaitApplied(id: string, signal?: AbortSignal): Promise<void> {

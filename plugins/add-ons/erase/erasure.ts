@@ -18,7 +18,7 @@ import { maskEvent } from './masking.js'
 import { readForMasking } from './stored-events.js'
 
 const service = rpcs.EventTransformationService
-const DESCRIPTION = /^myelin erase: (\d+) events, tokens [0-9a-f]+$/
+const DESCRIPTION = /^myelin erase: (\d+) events, tokens [0-9a-f]+( \(for an application\))?$/
 /** The field number of `TransformRequest.replace_event`, whose message has the layout of an `EventWithToken`. */
 const REPLACE_EVENT_FIELD = 3
 /** Takes encoded requests, because the codecs would round large numbers in the metadata of a replacement. */
@@ -34,6 +34,8 @@ const TRANSFORM_EVENTS = {
 export interface Changes {
   readonly tokens: readonly number[]
   readonly fields: readonly Field[]
+  /** Whether `PersonalData.Erase` makes them, rather than the command. */
+  readonly isByService?: boolean | undefined
 }
 
 /** Returns the newest transformation that has not been cancelled. */
@@ -48,6 +50,10 @@ export async function newestTransformation(
 
 export function isErasure({ description }: Transformation): boolean {
   return DESCRIPTION.test(description)
+}
+
+export function isByService({ description }: Transformation): boolean {
+  return DESCRIPTION.exec(description)?.[2] !== undefined
 }
 
 /** Returns the tokens of an interrupted erasure, if `tokens` begins with them. Events that were appended since then come after them. */
@@ -127,8 +133,8 @@ export async function startCompaction(client: Client, signal: AbortSignal): Prom
 }
 
 /** The description is stored for ever, so it reveals neither the aggregate nor the conditions. */
-function describe({ tokens, fields }: Changes): string {
+function describe({ tokens, fields, isByService }: Changes): string {
   const hash = createHash('sha256').update(Float64Array.from(tokens))
   const digest = hash.update(fields.map(({ text }) => text).join('\n')).digest('hex')
-  return `myelin erase: ${tokens.length} events, tokens ${digest.slice(0, 32)}`
+  return `myelin erase: ${tokens.length} events, tokens ${digest.slice(0, 32)}${isByService ? ' (for an application)' : ''}`
 }

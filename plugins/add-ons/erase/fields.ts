@@ -18,10 +18,17 @@ export interface Field {
   readonly text: string
   /** If set, the field exists only in events of this type. */
   readonly type: string | undefined
+  /** If set, it exists only in this version of that type. */
+  readonly version?: number
   readonly path: string
   readonly steps: readonly Step[]
   /** What to store instead of the default mask. */
   readonly replacement: Replacement | undefined
+}
+
+export interface TypeAndRevision {
+  readonly type: string
+  readonly revision: string
 }
 
 const STEP = /(\.\.?)([^.[\]=*\s]+)|\['([^']*)'\]|\[(\d+)\]|\[\*\]/g
@@ -57,8 +64,14 @@ export function formatStep(name: Member['name']): string {
   return typeof name === 'number' ? `[${name}]` : /^\w+$/.test(name) ? `.${name}` : `['${name}']`
 }
 
-export function fieldsFor(type: string, fields: readonly Field[]): Field[] {
-  return fields.filter(field => (field.type ?? type) === type)
+/** Returns the number by which an application declares a revision (`DeclaredVersion` in erasure.proto). */
+export function versionNumberOf(revision: string): number {
+  return Math.max(1, Number.parseInt(revision, 10) || 1)
+}
+
+export function fieldsFor({ type, revision }: TypeAndRevision, fields: readonly Field[]): Field[] {
+  const version = versionNumberOf(revision)
+  return fields.filter(field => (field.type ?? type) === type && (field.version ?? version) === version)
 }
 
 /** Parses JSON or XML in UTF-8, or returns undefined. */

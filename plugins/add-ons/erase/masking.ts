@@ -109,7 +109,7 @@ export function maskEvent(
   const { message, seal } = READ.event(event)
   if (isEncrypted(message!)) return undefined
   const { type, data } = message!.payload
-  const own = fieldsFor(type, fields)
+  const own = fieldsFor(message!.payload, fields)
   let payload: PayloadMask | undefined
   if (own.length > 0 && data.length > 0) {
     const parsed = parsePayload(data)

@@ -105,13 +105,15 @@ export class Scanner {
     return selection
   }
 
-  /** Returns the tokens of the events with a tag, from the tag index. */
-  async findTagged(key: string, value: string): Promise<number[]> {
+  /** Returns the tokens of the first events with a tag, from the tag index. */
+  async findTagged(key: string, value: string, countMax = Number.POSITIVE_INFINITY): Promise<number[]> {
     const tokens: number[] = []
     for await (const { position } of this.client.events.source([{ tags: { [key]: value } }], {
       from: this.firstToken
-    }))
+    })) {
       this.progress.update(tokens.push(position))
+      if (tokens.length === countMax) break
+    }
     return tokens
   }
 

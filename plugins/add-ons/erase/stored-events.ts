@@ -5,7 +5,7 @@ import type { Progress } from '../../../src/cli/progress.js'
 import { type Client, MyelinError, rpcs } from '../../../src/client/index.js'
 import { formatList } from '../../../src/kernel/index.js'
 import { READ, readEventContent } from '../../../src/wire/index.js'
-import { type Field, fieldOf } from './fields.js'
+import { type Field, fieldOf, type TypeAndRevision } from './fields.js'
 import type { EncryptionRule } from './identifiers.js'
 import { BLANK_TYPE, ErasedValues, literalsOf, type Masked, maskEvent } from './masking.js'
 import type { Example } from './payload-mask.js'
@@ -58,7 +58,7 @@ export class Masking {
   }
 
   /** Records what masking does to an event of this type, whether it is stored or scheduled. */
-  add(type: string, { found, payload, exampleOf }: Masked): void {
+  add({ type }: TypeAndRevision, { found, payload, exampleOf }: Masked): void {
     const { fields, examples, constants } = this
     this.versions.addKnown(found)
     for (const field of fields) {
@@ -144,7 +144,7 @@ export async function selectMasked(
     const masked = maskEvent(event, fields, identity, values)
     const { payload } = READ.event(event).message!
     if (masked !== undefined && payload.type !== BLANK_TYPE) {
-      masking.add(payload.type, masked)
+      masking.add(payload, masked)
       masking.versions.addSelected(payload, masked.found)
     }
     if (masked?.found.size === 0) continue

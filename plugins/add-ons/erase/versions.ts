@@ -2,7 +2,15 @@
  * Finds the versions of events in which a field may have been missed. Applications read old versions through upcasters, so an operator knows
  * a field by its newest name, whereas the stored event may have another.
  */
-import { type Field, fieldsFor, formatStep, isTypeMarker, parsePayload, select } from './fields.js'
+import {
+  type Field,
+  fieldsFor,
+  formatStep,
+  isTypeMarker,
+  parsePayload,
+  select,
+  type TypeAndRevision
+} from './fields.js'
 import { JAVA_CLASS, type Value } from './payload.js'
 import { isContactMask, maskNumbers, maskText } from './shapes.js'
 
@@ -56,9 +64,7 @@ export interface VersionGap {
   readonly isPartial: boolean
 }
 
-interface StoredPayload {
-  readonly type: string
-  readonly revision: string
+interface StoredPayload extends TypeAndRevision {
   readonly data: Buffer
 }
 
@@ -133,10 +139,10 @@ export class Versions {
     return version
   }
 
-  #learn({ shapes }: Version, { type, data }: StoredPayload, isSelected: boolean): void {
-    const root = parsePayload(data)?.root
+  #learn({ shapes }: Version, payload: StoredPayload, isSelected: boolean): void {
+    const root = parsePayload(payload.data)?.root
     if (root === undefined) return
-    const selected = fieldsFor(type, this.fields).flatMap(field => {
+    const selected = fieldsFor(payload, this.fields).flatMap(field => {
       const values = select(root, field.steps)
       if (values.length > 0) this.#known.add(field)
       return values

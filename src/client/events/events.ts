@@ -5,6 +5,7 @@ import type {
   BatchHandler,
   Decided,
   DecideOptions,
+  Erasure,
   ReadOptions,
   ScheduleOptions,
   Sourced,
@@ -43,6 +44,7 @@ import type {
 } from '../types.js'
 import { Append } from './append.js'
 import { encodeCriteria, unionOf } from './criteria.js'
+import { type Erasable, erase } from './erase.js'
 import { StateLoader } from './load.js'
 import { Reader } from './reader.js'
 import { type Key, Receipts } from './receipts.js'
@@ -194,6 +196,10 @@ export class EventsClient {
 
   cancelSchedule(which: { key?: string; token?: string }, options: Abortable = {}): Promise<void> {
     return this.session.track(cancelSchedule(this.session, which, options))
+  }
+
+  erase(tag: Record<string, string>, events: readonly Erasable[], options: Abortable = {}): Promise<Erasure> {
+    return this.session.track(erase(this.session, tag, events, options))
   }
 
   async head(options: Abortable = {}): Promise<number> {

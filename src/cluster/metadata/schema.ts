@@ -26,7 +26,7 @@ export const PEER_FEATURE_VERSION_MIN = 4
 /** The feature version of the previous release's event store. */
 export const PEER_STORE_FEATURE_VERSION = 7
 
-/** The feature version that introduced the role `BACKUP`, and the expiry and usage of tokens. */
+/** The feature version that introduced the roles `BACKUP` and `ERASE`, and the expiry and usage of tokens. */
 export const ACCOUNTS_FEATURE_VERSION = 5
 
 const NODE = {
@@ -164,7 +164,9 @@ export function rolesNewerThan(featureVersion: number, change: MetadataChange): 
   if (featureVersion >= ACCOUNTS_FEATURE_VERSION || change.kind !== 'access') return []
   const { change: saved } = change
   const account = 'application' in saved ? saved.application : 'user' in saved ? saved.user : undefined
-  return account?.grants.some(({ roles }) => roles.includes('BACKUP')) ? ['the role BACKUP'] : []
+  return (['BACKUP', 'ERASE'] as const)
+    .filter(role => account?.grants.some(({ roles }) => roles.includes(role)))
+    .map(role => `the role ${role}`)
 }
 
 function oldestFeatureVersion(schema: FieldVersions): number {

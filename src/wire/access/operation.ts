@@ -42,6 +42,8 @@ export const OPERATIONS = {
   /** Axon Server publishes no names for the transformation operations. APPLY_TRANSFORMATION also covers `Compact`. */
   PREPARE_TRANSFORMATION: ['TRANSFORM', 'TRANSFORM_ADMIN'],
   APPLY_TRANSFORMATION: ['TRANSFORM_ADMIN'],
+  /** Myelin's own operation. It can only mask fields of tagged events, whereas a transformation can store any content. */
+  ERASE_FIELDS: ['ERASE', 'TRANSFORM_ADMIN'],
   /** Myelin's own operation. The cluster roles let an auditor in without access to any event. */
   LIST_ERASURES: ['TRANSFORM', 'TRANSFORM_ADMIN', ...CONFIGURATION],
   DISPATCH_COMMAND: ['DISPATCH_COMMANDS', 'USE_CONTEXT', 'WRITE'],
@@ -157,6 +159,7 @@ export const PARTICIPATION: readonly Operation[] = [
   'DISPATCH_QUERY',
   'HANDLE_QUERIES',
   'PREPARE_TRANSFORMATION',
+  'ERASE_FIELDS',
   'PAUSE_EVENT_PROCESSOR'
 ]
 

@@ -1,10 +1,11 @@
-/** The roles that an application or user can hold, in one context or in all contexts. All but `BACKUP` are Axon Server's. */
+/** The roles that an application or user can hold, in one context or in all contexts. All but `BACKUP` and `ERASE` are Axon Server's. */
 export const ROLES = [
   'ADMIN',
   'BACKUP',
   'CONTEXT_ADMIN',
   'DISPATCH_COMMANDS',
   'DISPATCH_QUERY',
+  'ERASE',
   'MONITOR',
   'PUBLISH_EVENTS',
   'READ',

@@ -128,6 +128,9 @@ export const rpcs = {
     UpdateScheduledEvent: rpc('/myelin.Erasure/UpdateScheduledEvent', false, erasure.StoredItem, erasure.ErasureResponse),
     DeleteDcbSnapshots: rpc('/myelin.Erasure/DeleteDcbSnapshots', false, erasure.StoredItem, erasure.ErasureResponse)
   },
+  PersonalData: {
+    Erase: rpc('/myelin.PersonalData/Erase', false, erasure.EraseRequest, erasure.EraseResponse)
+  },
   EventExport: {
     Read: rpc('/myelin.EventExport/Read', false, eventExport.ExportRequest, eventExport.ExportedEvent),
     ListEncryptedFields: rpc('/myelin.EventExport/ListEncryptedFields', false, eventExport.ListEncryptedFieldsRequest, eventExport.EncryptedFields)

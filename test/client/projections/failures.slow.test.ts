@@ -234,10 +234,10 @@ await t.test('PostgreSQL', needsPostgres, async t => {
       const db = await openPostgres(t, database)
       const options = { ...SEGMENTED, parkWhen }
       const Current = defineEvent(Counted.type, {
-        version: 2,
         schema: z.object({ number: z.number() }),
         tags: ({ number }) => Counted.tags!({ n: number }),
-        upcast: { 1: ({ n }) => ({ number: n }) }
+        previous: Counted,
+      upcast: ({ n }) => ({ number: n })
       })
       for (const _ of range(2)) await (await open()).events.start(define(db, options))
       const { events } = await open()

@@ -76,6 +76,7 @@ TRANSFORM_ADMIN event.EventTransformationService/ApplyTransformation {"transform
 TRANSFORM_ADMIN event.EventTransformationService/Compact {}
 TRANSFORM_ADMIN+READ_EVENTS myelin.Erasure/ReadEvents {"token":[{"token":0}]}
 TRANSFORM_ADMIN+READ_EVENTS myelin.Erasure/ListCopies {}
+ERASE+READ_EVENTS myelin.PersonalData/Erase {"tagKey":"a","tagValue":"a","isPreview":true,"version":[{"type":"T","number":1,"path":["email"]}]}
 TRANSFORM_ADMIN myelin.Erasure/DeleteDcbSnapshots {"keyHash":"AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="}
 CONTEXT_ADMIN|USE_CONTEXT admin.EventProcessorAdminService/PauseEventProcessor PROCESSOR
 CONTEXT_ADMIN|USE_CONTEXT admin.EventProcessorAdminService/StartEventProcessor PROCESSOR

@@ -136,7 +136,7 @@ for (const [context, dcbContext] of Object.entries({ orders: false, tagged: true
     '/v1/context',
     JSON.stringify({ context, replicationGroup: 'default', dcbContext })
   )
-for (const name of [...ROLES, 'ANY', 'TRANSFORM_ADMIN+READ_EVENTS']) {
+for (const name of [...ROLES, 'ANY', 'TRANSFORM_ADMIN+READ_EVENTS', 'ERASE+READ_EVENTS']) {
   const contexts = ['ADMIN', 'VIEW_CONFIGURATION'].includes(name) ? ['_admin'] : ['orders', 'tagged']
   // A cluster role has no effect outside `_admin`.
   const roles = contexts.map(context => ({
@@ -183,7 +183,7 @@ const latest: Record<string, unknown> = {}
 /** Makes one call, and resolves with its error, or with an empty string if it succeeds. */
 async function callMethod(role: string, name: string, json: string, staysOpen: boolean): Promise<string> {
   const method = methodOf(name)
-  const call = open(role, pathOf(name), /\.dcb\.|Dcb|States/.test(name) ? 'tagged' : 'orders')
+  const call = open(role, pathOf(name), /\.dcb\.|Dcb|States|PersonalData/.test(name) ? 'tagged' : 'orders')
   call.write(encode(name, json))
   if (!staysOpen || method.methodKind !== 'bidi_streaming') call.end()
   let result: string | undefined

@@ -117,7 +117,7 @@ export function grpcTargets(fixture: Fixture): Target[] {
       const role = roles.includes('+') ? 'ALL' : (roles.split('|')[0] as Attacker)
       const target = (name: string, context: string) =>
         new GrpcTarget(name, role, context, rpc, example, fixture)
-      const own = target(name, /\.dcb\.|Dcb|States/.test(name) ? DCB_CONTEXT : CLASSIC_CONTEXT)
+      const own = target(name, /\.dcb\.|Dcb|States|PersonalData/.test(name) ? DCB_CONTEXT : CLASSIC_CONTEXT)
       const variant = VARIANTS[name]
       if (variant !== undefined) {
         const request = fixture.encode(rpc.path, variant.json)

@@ -17,6 +17,7 @@ const PERMITS: Readonly<Record<Role, string>> = {
   DISPATCH_QUERY: 'Send queries',
   SUBSCRIBE_QUERY_HANDLER: 'Handle queries',
   TRANSFORM: 'List, prepare and cancel transformations',
+  ERASE: 'Mask the personal fields of tagged events',
   TRANSFORM_ADMIN: 'List, prepare, cancel, apply and compact transformations',
   MONITOR: 'Read the metrics of a context',
   CONTEXT_ADMIN: 'Control event processors, persistent streams and clients',

@@ -1,0 +1,92 @@
+import { MyelinError } from '../../../src/client/index.js'
+import { Clock, contribute, definePlugin, Mutex } from '../../../src/kernel/index.js'
+import { Clients } from '../../../src/local-client/index.js'
+import { EraseRequest, EraseResponse } from '../../../src/wire/generated/erasure.js'
+import { GrpcService, type ServerCall, unaryMethod } from '../../../src/wire/grpc/index.js'
+import { encodeMessage, isErrorCode, requestDecoder, ServerError } from '../../../src/wire/index.js'
+
+const decodeEraseRequest = requestDecoder('myelin.EraseRequest', EraseRequest)
+const TIMEOUT_MS = 600_000
+
+/** Lets applications erase the personal fields that they declare, without the right to transform events. */
+export default definePlugin({
+  name: 'erase',
+  version: '1.0.0',
+  kernel: '*',
+  services: [
+    contribute(GrpcService, { clients: Clients, clock: Clock }, ({ clients, clock }) =>
+      personalDataService(clients, clock)
+    )
+  ]
+})
+
+function personalDataService(clients: Clients, clock: Clock): GrpcService {
+  /** A context runs one transformation at a time. Admission control bounds the calls that wait. */
+  const queues = new Map<string, Mutex>()
+  const running = new Set<AbortController>()
+
+  async function handle(encoded: Buffer, call: ServerCall): Promise<Buffer> {
+    // A preview contains events.
+    call.rights.forOperation('LIST_EVENTS').check(call.context)
+    const request = decodeEraseRequest(encoded)
+    if (request.tagKey === '') throw new ServerError('AXONIQ-2311', 'The request has no tag')
+    const queue = queues.get(call.context) ?? new Mutex()
+    queues.set(call.context, queue)
+    try {
+      return await queue.run(() => (call.cancelled ? Buffer.alloc(0) : erase(request, call)))
+    } finally {
+      if (queue.pending === 0) queues.delete(call.context)
+    }
+  }
+
+  /** Goes on if the caller leaves, so that no erasure stays half done. */
+  async function erase(
+    request: EraseRequest,
+    { context, rights, memory: parent }: ServerCall
+  ): Promise<Buffer> {
+    const { eraseDeclared } = await import('./erase-request.js')
+    const abort = new AbortController()
+    const { signal } = abort
+    const timer = clock.after(TIMEOUT_MS, () => abort.abort())
+    const memory = parent.fork()
+    const client = clients.open({
+      // The record of the erasure and the audit log show this name.
+      name: rights.isIdentified ? `erase for ${rights.identity.name}` : 'erase',
+      context,
+      roles: ['TRANSFORM_ADMIN', 'READ_EVENTS', 'PUBLISH_EVENTS'],
+      signal
+    })
+    running.add(abort)
+    try {
+      return encodeMessage(EraseResponse, await eraseDeclared(request, { client, clock, memory, signal }))
+    } catch (error) {
+      if (signal.aborted)
+        throw new ServerError(
+          'AXONIQ-1400',
+          'The erasure is not finished, because the node is stopping or ten minutes have passed. Repeat it'
+        )
+      throw error instanceof MyelinError && isErrorCode(error.code)
+        ? new ServerError(error.code, error.message)
+        : error
+    } finally {
+      running.delete(abort)
+      timer.cancel()
+      memory.close()
+      await client.close()
+    }
+  }
+
+  return {
+    methods: [
+      unaryMethod('/myelin.PersonalData/Erase', handle, {
+        route: 'leader',
+        operation: 'ERASE_FIELDS',
+        // The tag's value names the person, so no record has it.
+        audit: request => ({ isPreview: decodeEraseRequest(request).isPreview })
+      })
+    ],
+    drain() {
+      for (const abort of running) abort.abort()
+    }
+  }
+}
