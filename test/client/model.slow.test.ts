@@ -18,6 +18,7 @@ import {
 import { decodeData, encodeData } from '../../src/client/messages.js'
 import { NewerVersionError } from '../../src/client/model/event.js'
 import { startServer } from '../../src/testing.js'
+import { intercepting } from '../activation/fixtures.js'
 import { collect, failure, gate, range } from './support/helpers.js'
 
 const Delivered = defineEvent('Delivered', {
@@ -496,5 +497,30 @@ t.test('with a node', async t => {
     await t.rejects(deliver(0.5), TypeError)
     await server.clock.advance('1d')
     t.strictSame(await events.load({ left: stock('late') }), { left: 2 })
+  })
+})
+
+t.test('a repeat whose events cannot be read does not pass for an empty decision', async t => {
+  const server = await startServer({
+    plugins: [
+      intercepting('unreadable', {
+        read() {
+          throw new Error('unreadable')
+        }
+      })
+    ],
+    dcb: true
+  })
+  t.teardown(() => server.stop())
+  await server.activate('unreadable', {})
+  const events: Decider = server.client.events
+  const decide = () =>
+    events.decide({ left: stock('other') }, () => [Added({ sku: 'tea', count: 1 })], {
+      idempotencyKey: 'key'
+    })
+  await decide()
+  await t.rejects(decide, {
+    name: 'OutcomeUnknownError',
+    message: /before position 1, but they could not be read/
   })
 })

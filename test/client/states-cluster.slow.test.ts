@@ -14,7 +14,8 @@ const EMAIL = 'ada@plaintext.example'
 
 const Joined = defineEvent('Joined', {
   schema: z.object({ id: z.string(), name: z.string(), email: z.string().nullable() }),
-  tags: ({ id }) => ({ club: 'chess', person: id })
+  tags: ({ id }) => ({ club: 'chess', person: id }),
+  personal: { person: ['name'] }
 })
 
 t.test('snapshots work through every node, and outlive no erasure', { timeout: 300_000 }, async t => {
@@ -68,7 +69,9 @@ t.test('snapshots work through every node, and outlive no erasure', { timeout: 3
   t.strictSame(filesWith(root, EMAIL), [])
   await run('shred -c clubs --yes 7')
   await expect('Ada <null>')
-  await run('erase -c clubs --tag person=7 --field $.name --yes')
+  // The gateway has no replica, and forwards the call to the leader.
+  const eraser = await connectTo('gateway')
+  await eraser.events.erase({ person: '7' }, [Joined]).finally(() => eraser.close())
   await expect(' <null>')
   await cluster.kill('node-1')
   await expect(' <null>', ['gateway'])
