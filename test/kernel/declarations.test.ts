@@ -136,8 +136,8 @@ t.test('a malformed declaration is refused', async t => {
 t.test('the code of the core names no add-on, apart from the exceptions in ADR 72', async t => {
   const files = repositoryFiles()
   const addOns = files.flatMap(file => /^plugins\/add-ons\/([^/]+)\/index\.ts$/.exec(file)?.[1] ?? [])
-  // These two words also have other meanings.
-  const names = addOns.filter(name => name !== 'backup' && name !== 'search')
+  // These words also have other meanings.
+  const names = addOns.filter(name => !['backup', 'erase', 'search'].includes(name))
   const mention = new RegExp(`'\\+?(${names.join('|')})'|'myelin\\.(${addOns.join('|')})\\.`)
   const code = files.filter(file => /^(src|plugins|scripts)\/(?!add-ons\/).*\.(ts|mjs)$/.test(file))
   t.same(

@@ -28,23 +28,20 @@ function personalDataService(clients: Clients, clock: Clock): GrpcService {
   async function handle(encoded: Buffer, call: ServerCall): Promise<Buffer> {
     // A preview contains events.
     call.rights.forOperation('LIST_EVENTS').check(call.context)
-    const request = decodeEraseRequest(encoded)
-    if (request.tagKey === '') throw new ServerError('AXONIQ-2311', 'The request has no tag')
     const queue = queues.get(call.context) ?? new Mutex()
     queues.set(call.context, queue)
     try {
-      return await queue.run(() => (call.cancelled ? Buffer.alloc(0) : erase(request, call)))
+      return await queue.run(() => (call.cancelled ? Buffer.alloc(0) : erase(encoded, call)))
     } finally {
       if (queue.pending === 0) queues.delete(call.context)
     }
   }
 
   /** Goes on if the caller leaves, so that no erasure stays half done. */
-  async function erase(
-    request: EraseRequest,
-    { context, rights, memory: parent }: ServerCall
-  ): Promise<Buffer> {
-    const { eraseDeclared } = await import('./erase-request.js')
+  async function erase(encoded: Buffer, { context, rights, memory: parent }: ServerCall): Promise<Buffer> {
+    // Not decoded while it waits, when it would take more memory than it is charged for.
+    const request = decodeEraseRequest(encoded)
+    if (request.tagKey === '') throw new ServerError('AXONIQ-2311', 'The request has no tag')
     const abort = new AbortController()
     const { signal } = abort
     const timer = clock.after(TIMEOUT_MS, () => abort.abort())
@@ -58,6 +55,7 @@ function personalDataService(clients: Clients, clock: Clock): GrpcService {
     })
     running.add(abort)
     try {
+      const { eraseDeclared } = await import('./erase-request.js')
       return encodeMessage(EraseResponse, await eraseDeclared(request, { client, clock, memory, signal }))
     } catch (error) {
       if (signal.aborted)
