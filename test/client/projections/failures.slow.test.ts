@@ -237,7 +237,7 @@ await t.test('PostgreSQL', needsPostgres, async t => {
         schema: z.object({ number: z.number() }),
         tags: ({ number }) => Counted.tags!({ n: number }),
         previous: Counted,
-      upcast: ({ n }) => ({ number: n })
+        upcast: ({ n }) => ({ number: n })
       })
       for (const _ of range(2)) await (await open()).events.start(define(db, options))
       const { events } = await open()
