@@ -2,15 +2,14 @@ import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import { type CliEnvironment, runCommandLine } from './cli/index.js'
-import { checkDuration } from './client/check.js'
-import type { Duration, Schema } from './client/index.js'
-import { type EventStore, EventStoreToken, ScheduleClock, scheduleFeature } from './eventstore/index.js'
-import { sleep, systemClock } from './kernel/index.js'
+import type { Schema } from './client/index.js'
+import { EventStoreToken, ScheduleClock } from './eventstore/index.js'
 import { Kernel } from './kernel/kernel.js'
 import { findPluginCommands } from './kernel/loader/plugin-commands.js'
 import { readPluginList } from './kernel/loader/plugin-list.js'
 import type { Plugin } from './kernel/plugin.js'
 import { type Client, Clients, type PluginClientOptions } from './local-client/clients.js'
+import { createTestClock, type TestClock } from './test-clock.js'
 import { ROLES } from './wire/access/role.js'
 import { GrpcEndpoint } from './wire/grpc/service-api.js'
 import { HttpEndpoint } from './wire/http/http-routes.js'
@@ -56,17 +55,8 @@ export interface TestServer<S extends Schema = Schema> {
   stop(): Promise<void>
 }
 
-/** The clock that the scheduled events of a test server follow. It runs with the real time, plus what the test has skipped. */
-export interface TestClock {
-  /** Returns the time in milliseconds since the Unix epoch. */
-  now(): number
-  /** Skips time in all contexts, and resolves once the events that are then due have been published. Rejects if that takes over 30 s. */
-  advance(duration: Duration): Promise<void>
-}
-
 type ConfigValue = string | number | boolean | readonly string[]
 
-const PUBLICATION_MS_MAX = 30_000
 const LOOPBACK = '127.0.0.1'
 const PROPERTIES = {
   'spring.config.location': 'optional:none/',
@@ -156,25 +146,6 @@ export function collectLog(log: LogEntry[]) {
       if (line !== '') log.push(JSON.parse(line) as LogEntry)
       done?.()
       return true
-    }
-  }
-}
-
-function createTestClock(eventStore: () => EventStore): TestClock {
-  let skippedMs = 0
-  const now = () => Date.now() + skippedMs
-  return {
-    now,
-    async advance(duration) {
-      skippedMs += checkDuration('duration', duration)
-      const nowMs = now()
-      const timeout = AbortSignal.timeout(PUBLICATION_MS_MAX)
-      for (const store of eventStore().stores())
-        while (await store.feature(scheduleFeature).wake(nowMs)) {
-          if (timeout.aborted)
-            throw new Error(`Context ${store.name} does not publish its due events. See server.log`)
-          await sleep(systemClock, 2)
-        }
     }
   }
 }

@@ -19,7 +19,8 @@ export {
   type SuiteTest,
   testKeyValueStore
 } from './storage/testing/key-value-store-suite.js'
-export { startServer, type TestClock, type TestServer, type TestServerOptions } from './test-server.js'
+export type { TestClock } from './test-clock.js'
+export { startServer, type TestServer, type TestServerOptions } from './test-server.js'
 export type { LogEntry, ServiceInstance }
 
 export interface TestKernelOptions {

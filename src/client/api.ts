@@ -1,6 +1,7 @@
 import type { Rpc } from '../wire/generated/rpcs.js'
 import type { DefinedEvent, Versioned } from './model/event.js'
 import type { States } from './model/state.js'
+import type { RunnableProcess } from './processes/definition.js'
 import type { Processor, ReachedOptions, RunningProcessor } from './projections/definition.js'
 import type {
   Abortable,
@@ -177,15 +178,16 @@ export interface Events<S = Schema> extends Decider<S> {
    */
   subscribe(name: string, handle: BatchHandler<S>, options?: SubscribeOptions<keyof Tags<S>>): Promise<void>
   /**
-   * Runs a projection or a subscription until it is stopped, the signal is aborted or the client is closed. Resolves once the server has
+   * Runs a projection, a subscription or a process until it is stopped, the signal is aborted or the client is closed. Resolves once the server has
    * accepted it, without waiting for it to catch up. Later failures go to `onError`. A projection in memory also has its `state`.
    */
   start<Context>(
     definition: Processor<Context>,
     options?: Abortable
   ): Promise<RunningProcessor & (Context extends { readonly state: unknown } ? Context : unknown)>
-  /** Like `reached` of a running projection or subscription, for a process that does not run it. */
-  reached(definition: Processor, marker?: number, options?: ReachedOptions): Promise<void>
+  start(definition: RunnableProcess, options?: Abortable): Promise<RunningProcessor>
+  /** Like `reached` of a running definition, for an instance that does not run it. */
+  reached(definition: Processor | RunnableProcess, marker?: number, options?: ReachedOptions): Promise<void>
 }
 
 export interface AppendOptions<S = Schema> extends Abortable {

@@ -14,9 +14,10 @@ export function createClient<S extends Schema = Schema>(
   options: ClientOptions = {}
 ): Client<S> {
   const session = new Session(channel, resolveOptions(options))
+  const commands = new CommandsClient(session)
   const client = {
-    events: new EventsClient(session),
-    commands: new CommandsClient(session),
+    events: new EventsClient(session, commands),
+    commands,
     queries: new QueriesClient(session),
     call: callAnyRpc.bind(undefined, session),
     close: () => session.close()

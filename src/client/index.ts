@@ -24,7 +24,7 @@ export {
   type EventDefinition,
   type EventOptions
 } from './model/event.js'
-export { type Given, given, type When } from './model/given.js'
+export { type Given, given, type When, type WhenRunning } from './model/given.js'
 export type { StandardSchema } from './model/schema.js'
 export {
   type DefinedState,
@@ -34,6 +34,23 @@ export {
   type StateOptions,
   type States
 } from './model/state.js'
+export {
+  type Action,
+  type Actions,
+  type CommandOptions,
+  cancelDeadline,
+  command,
+  type DeadlineOptions,
+  deadline
+} from './processes/actions.js'
+export {
+  defineProcess,
+  type EffectOptions,
+  type Process,
+  type ProcessOptions,
+  type RunnableProcess,
+  type StepContext
+} from './processes/definition.js'
 export * from './projections/definition.js'
 export { type PostgresOptions, postgres } from './projections/postgres.js'
 export { sqlite } from './projections/sqlite.js'

@@ -29,6 +29,8 @@ import { detached, sending } from '../middleware/chain.js'
 import { type Outcome, toAppended, toDecided } from '../model/decision.js'
 import { type DefinedEvent, isDefined, resolveEvent } from '../model/event.js'
 import { listStates, type State } from '../model/state.js'
+import type { RunnableProcess } from '../processes/definition.js'
+import type { Host } from '../processes/steps.js'
 import { createRunner } from '../projections/create-runner.js'
 import type { Processor, ReachedOptions, RunningProcessor } from '../projections/definition.js'
 import type { Runner } from '../projections/runner.js'
@@ -65,9 +67,12 @@ export class EventsClient {
   readonly #states: StateLoader
   readonly #retries: RetryQueue
   /** Lets concurrent calls of `reached` share their polls. */
-  readonly #observers = new WeakMap<Processor, Runner>()
+  readonly #observers = new WeakMap<object, Runner>()
 
-  constructor(private readonly session: Session) {
+  constructor(
+    private readonly session: Session,
+    private readonly commands: Host['commands']
+  ) {
     this.#reader = new Reader(session)
     this.#receipts = new Receipts(session, this.#reader)
     this.#states = new StateLoader(session, this.#reader)
@@ -220,17 +225,27 @@ export class EventsClient {
     })
   }
 
-  async start(definition: Processor, options: Abortable = {}): Promise<RunningProcessor> {
+  async start(definition: Processor | RunnableProcess, options: Abortable = {}): Promise<RunningProcessor> {
     const { signal } = checkOptions(options)
-    return detached(() => createRunner(this.session, this.#reader, definition).start(signal))
+    return detached(() => this.#createRunner(definition).start(signal))
   }
 
-  async reached(definition: Processor, marker?: number, options?: ReachedOptions): Promise<void> {
-    const runner = this.#observers.get(definition) ?? createRunner(this.session, this.#reader, definition)
+  async reached(
+    definition: Processor | RunnableProcess,
+    marker?: number,
+    options?: ReachedOptions
+  ): Promise<void> {
+    const runner = this.#observers.get(definition) ?? this.#createRunner(definition)
     if (definition.options.initial !== undefined)
       throw new TypeError(`${definition.name} is in memory. Call reached() on the result of start()`)
     this.#observers.set(definition, runner)
     return runner.reached(marker, options)
+  }
+
+  #createRunner(definition: Processor | RunnableProcess): Runner {
+    const { session, commands } = this
+    const host = { events: this as unknown as Host['events'], commands, clock: session.options.clock }
+    return createRunner(session, this.#reader, definition, host)
   }
 
   async subscribe(name: string, handle: BatchHandler, options: SubscribeOptions = {}): Promise<void> {

@@ -19,12 +19,13 @@ const PROJECTION_RETRY: RetryPolicy = { ...DEFAULT_RETRY, maxDelayMs: 60_000 }
 export class SubscriptionRunner extends Runner {
   protected readonly filter =
     `payloadType in [${[...this.definition.handlers.keys()].sort().map(quote).join(', ')}]`
+  protected readonly defaultSegments: number = 1
   /** Whether the server can retry events at a set time, as of the latest `progress`. */
   #schedulesRetries = false
 
   protected async run(signal: AbortSignal, onOpen: () => void): Promise<void> {
     const handle: BatchHandler = ([event], { signal }) => this.#handleKnown(event!, signal)
-    const hooks = { onOpen, isOneByOne: true, addsTypes: true }
+    const hooks = { onOpen, isOneByOne: true, addsTypes: true, segments: this.defaultSegments }
     await this.subscribe(handle, { signal, batchSize: BATCH_SIZE }, hooks)
   }
 

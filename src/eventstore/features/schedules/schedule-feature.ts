@@ -124,11 +124,12 @@ export class ScheduleApi {
     ])
   }
 
-  /** Makes the leader notice that `clock` has jumped. Resolves with whether it has yet to publish an event that is due at `nowMs`. */
-  async wake(nowMs: number): Promise<boolean> {
+  /** Makes the leader notice that `clock` has jumped. Resolves with when its next event is due, which may be never. */
+  async wake(): Promise<number> {
     const { stored } = this.state.current
     stored.onScheduled?.(0)
-    return stored.isPublishing && (await stored.due(nowMs + 1, 1)).length > 0
+    const [next] = stored.isPublishing ? await stored.due(Number.MAX_SAFE_INTEGER, 1) : []
+    return next?.dueMs ?? Number.POSITIVE_INFINITY
   }
 
   /**

@@ -112,6 +112,21 @@ export class DeliveryManager implements StreamDeliveryDeps {
     )
   }
 
+  /**
+   * Makes the streams of the TypeScript client's definitions notice that their clock has jumped. Returns the id of one that is busy, if there
+   * is one, and when the next retry is due.
+   */
+  wake(): { busyId: string | undefined; nextDueMs: number } {
+    const deliveries = [...this.#byId.values()].flatMap(delivery => {
+      const record = this.state.current.records.get(delivery.id)
+      return record?.definition.keepsOrder ? { isBusy: delivery.isBusy(record), delivery } : []
+    })
+    return {
+      busyId: deliveries.find(({ isBusy }) => isBusy)?.delivery.id,
+      nextDueMs: Math.min(...deliveries.map(({ delivery }) => delivery.retries.nextDueMs))
+    }
+  }
+
   forget(id: string): void {
     this.#byId.delete(id)
   }

@@ -47,10 +47,7 @@ export class ProgressWriter {
   ) {
     const { clock } = deps.store.options
     this.#nextWrite = new DelayedTask(clock, () => void this.#write())
-    this.#skippedCheck = new DelayedTask(clock, () => {
-      for (const lease of stream.leases.values())
-        if (lease.processedToken > lease.reportedToken) this.report(lease, lease.processedToken)
-    })
+    this.#skippedCheck = new DelayedTask(clock, () => this.reportSkipped())
   }
 
   get pending(): SegmentProgress[] {
@@ -123,6 +120,12 @@ export class ProgressWriter {
    */
   watchSkipped(): void {
     this.#skippedCheck.schedule(SKIPPED_INTERVAL_MS)
+  }
+
+  /** Reports the positions of the segments that have passed over events since their last acknowledgement. */
+  reportSkipped(): void {
+    for (const lease of this.stream.leases.values())
+      if (lease.processedToken > lease.reportedToken) this.report(lease, lease.processedToken)
   }
 
   /** Resolves once all progress reported so far is stored, or an attempt to store it has failed. */

@@ -202,6 +202,20 @@ export class StreamDelivery {
     return lease?.generation === generation ? lease : undefined
   }
 
+  /** Returns whether a client has events that it can handle now, or is about to get some. A failing segment has none. */
+  isBusy(record: StreamRecord): boolean {
+    if (this.clients === 0 || record.isPaused) return false
+    this.retries.assign()
+    this.wake()
+    return record.positions.some((_, segment) => {
+      const lease = this.leaseOf(record, segment)
+      if (record.errors[segment]) return false
+      if (lease === undefined || lease.revocationTimer !== undefined || lease.retry !== undefined) return true
+      const hasEvents = !lease.stoppedAt && lease.nextToken <= this.deps.store.lastToken()
+      return hasEvents || lease.acknowledgedToken < lease.sentToken
+    })
+  }
+
   progressStored(): void {
     if (this.clients === 0) this.reconcile()
   }

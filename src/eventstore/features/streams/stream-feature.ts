@@ -141,7 +141,9 @@ export class StreamApi {
     if (filter === definition.filter) return
     checkDefinition({ ...definition, filter })
     await this.store.requireFeatureVersion(RETRY_FEATURE_VERSION, 'Adding a handler to a subscription')
-    await this.deliveries.get(id)?.progress.flush()
+    const progress = this.deliveries.get(id)?.progress
+    progress?.reportSkipped()
+    await progress?.flush()
     await this.#administer({ kind: 'addTypes', id, filter })
   }
 

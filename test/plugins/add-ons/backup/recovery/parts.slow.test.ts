@@ -121,7 +121,7 @@ const PARTS: Record<string, [feature: { name: string }, isPresent: Probe, isArme
   'Scheduled events': [
     scheduleFeature,
     copy => copy.feature(scheduleFeature).count,
-    copy => copy.feature(scheduleFeature).wake(NEVER_MS)
+    async copy => (await copy.feature(scheduleFeature).wake()) <= NEVER_MS
   ],
   'Persistent streams': [streamFeature, copy => copy.feature(streamFeature).records.has('stream')],
   'Aggregate snapshots': [snapshotFeature, copy => copy.feature(snapshotFeature).newest('order', 9)],

@@ -1,0 +1,37 @@
+import type { Session } from '../calls/session.js'
+import type { Reader } from '../events/reader.js'
+import type { RetryPolicy } from '../events/retry-policy.js'
+import type { Processor } from '../projections/definition.js'
+import { SubscriptionRunner } from '../projections/subscription-runner.js'
+import type { StoredEvent } from '../types.js'
+import type { RunnableProcess } from './definition.js'
+import type { Host } from './steps.js'
+
+/** An effect occupies its segment while it runs, so one segment would let a slow provider hold up every entity. */
+const SEGMENTS = 8
+
+/** Runs the steps of a process on a persistent stream. */
+export class ProcessRunner extends SubscriptionRunner {
+  protected override readonly defaultSegments = SEGMENTS
+
+  constructor(
+    session: Session,
+    reader: Reader,
+    private readonly process: RunnableProcess,
+    private readonly host: Host
+  ) {
+    super(session, reader, process as unknown as Processor)
+  }
+
+  protected override get needsScheduledRetries(): boolean {
+    return true
+  }
+
+  protected override retryPolicyOf(event: StoredEvent): RetryPolicy {
+    return this.process.effects.get(event.type) ?? super.retryPolicyOf(event)
+  }
+
+  protected override handle(event: StoredEvent, signal: AbortSignal): Promise<void> {
+    return super.handle(event, signal, { host: this.host })
+  }
+}

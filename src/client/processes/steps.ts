@@ -1,0 +1,165 @@
+/** What a process does about one event. The runner and `given` both call it, each with its own `Host`. */
+import type { Commands, Decider, Events } from '../api.js'
+import { abortable, onAbort } from '../calls/waiting.js'
+import { Rejection, reasonOf } from '../errors.js'
+import { failedAttemptsOf } from '../events/subscription.js'
+import type { State } from '../model/state.js'
+import type { Awaitable, Clock, NewEvent, StoredEvent } from '../types.js'
+import type { Action, Actions } from './actions.js'
+import {
+  type CommandRecord,
+  type DeadlineRecord,
+  deadlineIdOf,
+  deadlineState,
+  type Entity,
+  isTaken,
+  SET_BY,
+  scheduleKeyOf,
+  stepIdOf,
+  toEvents
+} from './records.js'
+
+export interface Host {
+  readonly events: Decider & Pick<Events, 'schedule' | 'cancelSchedule'>
+  readonly commands: Pick<Commands, 'dispatch'>
+  readonly clock: Pick<Clock, 'now' | 'after'>
+}
+
+/** An event, and the entity for which a process handles it. */
+export interface Step {
+  readonly host: Host
+  readonly entity: Entity
+  readonly event: StoredEvent
+  readonly signal: AbortSignal
+}
+
+type NamedStates = Readonly<Record<string, State>>
+type Values = Record<string, unknown>
+
+export interface Effect {
+  readonly attempts: number
+  readonly timeoutMs: number
+  run(
+    values: Values,
+    call: { idempotencyKey: string; attempt: number; signal: AbortSignal }
+  ): Awaitable<Actions>
+  failed(values: Values, error: unknown): Awaitable<Actions>
+}
+
+/** An attempt of an effect has failed, and is not the last one. */
+export class EffectFailure extends Error {}
+
+/** Stores what a handler decides from the present states, at most once for the event. */
+export async function decide(
+  step: Step,
+  states: NamedStates,
+  handle: (values: Values) => Awaitable<Actions>
+): Promise<void> {
+  await step.host.events.decide({ ...states, ...guardsOf(step) }, async values => {
+    const actions = isObsolete(values) ? [] : listOf(await handle(values))
+    return actions.length === 0 ? [] : eventsOf(step, actions)
+  })
+}
+
+/** Runs an effect unless its outcome is stored, and stores that. Throws if it is to be tried again. */
+export async function runEffect(step: Step, states: NamedStates, effect: Effect): Promise<void> {
+  const values = await step.host.events.load({ ...states, ...guardsOf(step) })
+  if (isObsolete(values)) return
+  const idempotencyKey = stepIdOf(step.entity, step.event)
+  const attempt = failedAttemptsOf(step.event) + 1
+  let actions: Actions
+  try {
+    actions = await withTimeout(step, effect.timeoutMs, signal =>
+      effect.run(values, { idempotencyKey, attempt, signal })
+    )
+  } catch (error) {
+    const isFinal = error instanceof Rejection || (attempt >= effect.attempts && !step.signal.aborted)
+    if (!isFinal)
+      throw new EffectFailure(`Attempt ${attempt} of the effect failed: ${reasonOf(error)}`, { cause: error })
+    actions = await effect.failed(values, error)
+  }
+  await finish(step, await eventsOf(step, listOf(actions)))
+}
+
+/** Dispatches the command of a record unless it has been answered. */
+export async function dispatch(
+  step: Step,
+  { message, routingKey, ifRejected }: CommandRecord
+): Promise<void> {
+  const { host, entity, event } = step
+  if (isObsolete(await host.events.load(guardsOf(step)))) return
+  const outcome: NewEvent[] = []
+  try {
+    await host.commands.dispatch({ ...message, id: stepIdOf(entity, event) }, { routingKey })
+  } catch (error) {
+    if (!(error instanceof Rejection && ifRejected !== undefined)) throw error
+    outcome.push(ifRejected)
+  }
+  await finish(step, [...(await eventsOf(step, [])), ...outcome])
+}
+
+/** Schedules or cancels the deadline of a record. Repeating that later, as after a crash or a reset, changes nothing. */
+export async function applyDeadline(
+  { host, entity, event: record }: Step,
+  { key, event, due, decidedAtMs }: DeadlineRecord
+): Promise<void> {
+  const { state } = await host.events.load({ state: deadlineState(entity, record.id, event?.type) })
+  if (state.isSuperseded || state.isPublished) return
+  const schedule = { key: scheduleKeyOf(entity, key) }
+  if (event === undefined || due === undefined) return host.events.cancelSchedule(schedule)
+  // A duration is passed on as one, because the server's clock may have been advanced by a test.
+  const elapsedMs = Math.max(0, host.clock.now() - decidedAtMs)
+  const time = 'atMs' in due ? { at: due.atMs } : { after: Math.max(0, Math.round(due.afterMs - elapsedMs)) }
+  const metadata = { ...event.metadata, [SET_BY]: record.id }
+  await host.events.schedule({ ...event, id: deadlineIdOf(record.id), metadata }, { ...schedule, ...time })
+}
+
+/** Returns the states that tell whether there is nothing to do. Their names cannot clash with those of an application. */
+function guardsOf({ entity, event }: Step): NamedStates {
+  const setBy = event.metadata[SET_BY]
+  return {
+    'myelin.isTaken': isTaken(stepIdOf(entity, event)),
+    ...(typeof setBy === 'string' && { 'myelin.deadline': deadlineState(entity, setBy) })
+  }
+}
+
+/** The event of a deadline may have been appended before its cancellation reached the server. */
+function isObsolete(values: Values): boolean {
+  return values['myelin.isTaken'] === true || Object(values['myelin.deadline']).isSuperseded === true
+}
+
+/** Stores the outcome of something that has happened, whatever the states say by now. */
+async function finish({ host, entity, event }: Step, events: readonly unknown[]): Promise<void> {
+  await host.events.decide([isTaken(stepIdOf(entity, event))], ([isDone]) =>
+    isDone ? [] : (events as never[])
+  )
+}
+
+async function eventsOf({ host, entity, event }: Step, actions: readonly Action[]): Promise<never[]> {
+  return (await toEvents(entity, event, actions, host.clock.now())) as never[]
+}
+
+function listOf(actions: Actions): readonly Action[] {
+  return actions === undefined ? [] : [actions].flat()
+}
+
+/** A shutdown only aborts the signal and waits, so that an outcome is not thrown away. The timeout also stops waiting. */
+async function withTimeout<T>(
+  { host, signal }: Step,
+  timeoutMs: number,
+  run: (signal: AbortSignal) => Awaitable<T>
+): Promise<T> {
+  const [expired, stopped] = [new AbortController(), new AbortController()]
+  const timer = host.clock.after(timeoutMs, () =>
+    expired.abort(
+      new Error(`The effect did not finish within ${timeoutMs} ms. If it needs longer, raise its timeout`)
+    )
+  )
+  const stopListening = onAbort([signal, expired.signal], reason => stopped.abort(reason))
+  try {
+    return await abortable(Promise.resolve(run(stopped.signal)), [expired.signal])
+  } finally {
+    timer.cancel()
+    stopListening()
+  }
+}

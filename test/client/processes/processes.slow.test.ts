@@ -1,0 +1,208 @@
+import t, { type Test } from 'tap'
+import { command, deadline, defineProcess, defineSubscription, Rejection } from '../../../src/client/entry.js'
+import { testServer } from '../../support/test-server.js'
+import { until } from '../../support/until.js'
+import { collect, gate } from '../support/helpers.js'
+import * as clinic from './clinic-model.js'
+
+const { Booked, Cancelled, Captured, ChargeFailed, ReminderDue, Reminded, Waitlisted } = clinic
+const BY_APPOINTMENT = { policy: { tag: 'appointment' } } as const
+const bookingOf = (appointment: string) => ({ appointment, slot: 's' })
+
+async function open(t: Test) {
+  const server = await testServer(t, { dcb: true })
+  const errors: string[] = []
+  const connect = () => server.open({ onError: error => errors.push(`${error}`) })
+  const client = connect()
+  const typesOf = async (appointment: string) =>
+    (await collect(client.events.source([{ tags: { appointment } }])))
+      .map(({ type }) => type)
+      .filter(type => !type.includes('.'))
+  return { server, connect, client, events: client.events, errors, typesOf }
+}
+
+t.test('a bad mailbox delays nobody else, and its backoff survives a restart', async t => {
+  const { server, events, connect } = await open(t)
+  const calls: string[] = []
+  let isBroken = true
+  const mail = defineSubscription('mail', { ...BY_APPOINTMENT, retry: { delay: '10m' } }).on(
+    [Booked, Cancelled],
+    ({ appointment }, { event }) => {
+      calls.push(`${event.type} ${appointment}`)
+      if (appointment === 'bad' && isBroken) throw new Error('No such mailbox')
+    }
+  )
+  const first = await events.start(mail)
+  const bad = await events.append([
+    Booked(bookingOf('bad')),
+    Cancelled(bookingOf('bad')),
+    Reminded({ appointment: 'x' })
+  ])
+  await server.clock.advance(0)
+  await first.reached((await events.append([Booked(bookingOf('good'))])).marker)
+  t.same(calls.splice(0), ['Booked bad', 'Booked good'])
+  for (const marker of [bad.marker, undefined])
+    await t.rejects(first.reached(marker, { timeout: 300 }), /Event 0 waits for a retry: .*No such mailbox/)
+  t.match(await server.run('streams', 'list', 'mail'), /No such mailbox\n.* after 0/)
+
+  await first.stop()
+  const second = await connect().events.start(mail)
+  await server.clock.advance('9m')
+  t.same(calls, [])
+  await server.clock.advance('2h')
+  t.equal(calls.splice(0).length, 3, 'after 10, 30 and 70 minutes')
+  isBroken = false
+  await server.run('streams', 'retry', 'mail')
+  await second.reached()
+  t.same(calls, ['Booked bad', 'Cancelled bad'])
+})
+
+t.test(
+  'by default, a handler is called nine times in five minutes, and without a policy all events wait',
+  async t => {
+    const { server, events } = await open(t)
+    const calls: string[] = []
+    const running = await events.start(
+      defineSubscription('mail').on(Booked, ({ appointment }) => {
+        if (calls.push(appointment) <= 9) throw new Error('Down')
+      })
+    )
+    await events.append([Booked(bookingOf('a'))])
+    const { marker } = await events.append([Booked(bookingOf('b'))])
+    await server.clock.advance('5m')
+    t.same(calls, Array(9).fill('a'))
+    await t.rejects(running.reached(marker, { timeout: 300 }), /Event 0 waits/)
+    await server.clock.advance('5m')
+    t.same(calls.slice(9), ['a', 'b'])
+  }
+)
+
+t.test('an event whose attempts are used up is parked, and a retry releases its key in order', async t => {
+  const { server, events } = await open(t)
+  const handled: string[] = []
+  let attempts = 0
+  const running = await events.start(
+    defineSubscription('mail', { ...BY_APPOINTMENT, retry: { attempts: 3 } }).on(
+      [Booked, Cancelled],
+      (_, { event }) => {
+        if (event.position === 0 && ++attempts <= 3) throw new Error('Down')
+        handled.push(event.type)
+      }
+    )
+  )
+  await events.append([Booked(bookingOf('a')), Cancelled(bookingOf('a'))])
+  await server.clock.advance('1d')
+  await running.reached()
+  t.same([attempts, handled], [3, []])
+  await server.run('streams', 'retry', 'mail')
+  await running.reached()
+  t.same(handled, ['Booked', 'Cancelled'])
+})
+
+t.test('a release adds a handler while the earlier one is running', async t => {
+  const { events, connect, errors } = await open(t)
+  const handled: string[] = []
+  const log = (release: string) => (data: { appointment: string }) =>
+    handled.push(`${release} ${data.appointment}`)
+  const define = (release: string) =>
+    defineSubscription('mail', { ...BY_APPOINTMENT, segments: 2 }).on(Booked, log(release))
+  const old = await connect().events.start(define('old'))
+  await old.reached((await events.append([Cancelled(bookingOf('earlier')), Booked(bookingOf('a'))])).marker)
+  const next = await events.start(define('new').on(Cancelled, log('new')))
+  await next.reached((await events.append([Cancelled(bookingOf('b'))])).marker)
+
+  await next.stop()
+  await events.append([Cancelled(bookingOf('c'))])
+  await until('the old release has met the event', () =>
+    errors.some(error => /no handler for Cancelled/.test(error))
+  )
+  await connect().events.start(define('restarted'))
+  await (await events.start(define('new').on(Cancelled, log('new')))).reached()
+  t.same(handled, ['old a', 'new b', 'new c'])
+})
+
+t.test('advancing the clock fires chained deadlines, and a replay repeats nothing', async t => {
+  const { server, events, errors, typesOf } = await open(t)
+  const calls: string[] = []
+  const processes = clinic.defineClinic(
+    { call: (action, id) => calls.push(`${action} ${id}`) },
+    { waitMs: 900_000 }
+  )
+  const running = await Promise.all(Object.values(processes).map(process => events.start(process)))
+  await events.append([
+    ...['x', 'y', 'z'].map(patient => Waitlisted({ slot: 's', patient })),
+    Booked(bookingOf('a')),
+    Booked({ appointment: 'b', slot: 't' })
+  ])
+  await server.clock.advance('1m')
+  await events.append([Cancelled(bookingOf('a'))])
+  await server.clock.advance('45m')
+  t.equal((await collect(events.source([{ types: [clinic.OfferExpired] }]))).length, 3)
+  t.same(await typesOf('a'), [
+    'Booked',
+    'ChargeRequested',
+    'Captured',
+    'Cancelled',
+    'RefundRequested',
+    'Refunded'
+  ])
+  t.same(calls.sort(), ['charge a', 'charge b', 'mail b', 'refund a'])
+
+  const head = await events.head()
+  for (const name of Object.keys(processes))
+    await server.run('streams', 'reset', name, '--to', 'tail', '--yes')
+  await Promise.all(running.map(each => each.reached()))
+  await server.clock.advance('1d')
+  t.same([await events.head(), calls.length, errors], [head, 4, []])
+})
+
+t.test('a deadline that is appended just before its cancellation is not handled', async t => {
+  const { server, events, typesOf } = await open(t)
+  const { reminders } = clinic.defineClinic({ call() {} }, { waitMs: 900_000 })
+  const running = await events.start(reminders)
+  await events.append([Booked(bookingOf('a'))])
+  await server.clock.advance(0)
+  await running.stop()
+  await events.append([Cancelled(bookingOf('a'))])
+  await server.clock.advance('15m')
+  await events.start(reminders)
+  await server.clock.advance(0)
+  t.same(await typesOf('a'), ['Booked', 'Cancelled', 'ReminderDue'])
+})
+
+t.test('a command keeps its id until it is answered, and a rejection comes back as an event', async t => {
+  const { server, client, events, typesOf } = await open(t)
+  await events.start(
+    defineProcess('billing', { tag: 'appointment' }).on(Booked, (_, { id }) => [
+      command({ type: 'Bill', data: id }, { ifRejected: ChargeFailed({ appointment: id }) })
+    ])
+  )
+  await events.append([Booked(bookingOf('a'))])
+  await server.clock.advance('3s')
+  const ids: string[] = []
+  await client.commands.handle('Bill', ({ id }) => {
+    throw ids.push(id) === 1 ? new Error('Bug') : new Rejection('NO_CREDIT')
+  })
+  await server.clock.advance('1h')
+  t.same([ids.length, new Set(ids).size, await typesOf('a')], [2, 1, ['Booked', 'ChargeFailed']])
+})
+
+t.test('a shutdown waits for a running effect, and stores its result', async t => {
+  const { events, connect, typesOf } = await open(t)
+  const started = gate()
+  const leaving = connect()
+  await leaving.events.start(
+    defineProcess('payments', { tag: 'appointment' }).effect(Booked, {
+      async run({ appointment }, { signal }) {
+        started.open()
+        await new Promise(resolve => signal.addEventListener('abort', resolve))
+        return [Captured({ appointment }), deadline(ReminderDue({ appointment }), { after: '1h' })]
+      },
+      failed() {}
+    })
+  )
+  await events.append([Booked(bookingOf('a'))])
+  await started.opened
+  await leaving.close()
+  t.same(await typesOf('a'), ['Booked', 'Captured'])
+})
