@@ -60,12 +60,14 @@ t.test('"Build a service" works as shown', { skip, timeout: 300_000 }, async t =
     await page.runUntil(command)
 
   await page.runThrough('/music/s3')
-  await until('the request has five spans', () => spansOfRequest(service!.output).length >= 5)
+  await until('the request has seven spans', () => spansOfRequest(service!.output).length >= 7)
   t.strictSame(spansOfRequest(service!.output).sort(), [
     'POST',
+    'append',
     'append StudentEnrolled',
     'process StudentEnrolled',
     'process StudentEnrolled',
+    'process payments.DeadlineSet',
     'schedule PaymentDue'
   ])
 

@@ -1,7 +1,7 @@
 /** What a process can decide besides events. These functions only describe it, and the process stores it with the decision. */
 import type { DispatchOptions } from '../api.js'
 import { checkDuration, checkInstant, checkName, checkObject, invalid } from '../check.js'
-import { type DefinedEvent, isDefined } from '../model/event.js'
+import { type DefinedEvent, isDefined, type Versioned } from '../model/event.js'
 import type { Duration, EventReader, Message } from '../types.js'
 
 /** What a handler or an effect of a process returns. */
@@ -38,7 +38,7 @@ export interface Command extends CommandOptions {
 
 /** Has an event of the entity appended later. It replaces the entity's deadline with the same key. */
 export function deadline(event: DefinedEvent, options: DeadlineOptions): Deadline {
-  checkDefined('event', event)
+  checkImpersonal('event', event)
   const {
     key = firstTypeOf(event.definition),
     after,
@@ -63,13 +63,23 @@ export function command(message: Command['message'], options: CommandOptions = {
   checkName('type', checkObject('command', message, ['type', 'data', 'version', 'metadata']).type)
   const { routingKey, ifRejected } = checkObject('options', options, ['routingKey', 'ifRejected'])
   if (routingKey !== undefined) checkName('routingKey', routingKey)
-  if (ifRejected !== undefined) checkDefined('ifRejected', ifRejected)
+  if (ifRejected !== undefined) checkImpersonal('ifRejected', ifRejected)
   return { kind: 'command', message, routingKey, ifRejected }
 }
 
 /** A renamed event keeps its key, so that it still replaces the deadlines of earlier releases. */
 function firstTypeOf(definition: EventReader): string {
   return definition?.versions?.[0]?.type ?? definition?.type
+}
+
+/** The event is copied into a record, where an erasure would miss its fields. */
+function checkImpersonal(name: string, event: DefinedEvent): void {
+  const { personal = {} } =
+    (checkDefined(name, event).definition as Partial<Versioned>).versions?.at(-1) ?? {}
+  if (Object.values(personal).flat().length > 0)
+    throw new TypeError(
+      `${event.type} has personal fields, which a process cannot keep for later. Use an event with ids only`
+    )
 }
 
 export function checkDefined(name: string, event: unknown): DefinedEvent {

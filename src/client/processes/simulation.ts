@@ -66,8 +66,7 @@ export class Simulation {
       const nextMs = Math.min(...[...heads, ...this.#schedules.values()].map(({ dueMs }) => dueMs))
       if (nextMs > endMs) break
       steps = nextMs > this.#nowMs ? 0 : steps + 1
-      if (steps > STEPS_MAX)
-        throw new Error(`${this.process.name} is still busy after ${STEPS_MAX} steps`)
+      if (steps > STEPS_MAX) throw new Error(`${this.process.name} is still busy after ${STEPS_MAX} steps`)
       this.#nowMs = Math.max(this.#nowMs, nextMs)
       const delivery = heads.find(({ dueMs }) => dueMs <= this.#nowMs)
       await (delivery === undefined ? this.#publish(nextMs) : this.#deliver(delivery))

@@ -229,9 +229,9 @@ export const PROBLEM_KINDS = {
   },
   streamFailing: {
     meaning:
-      "An application reports an error for a segment of a persistent stream. Or a segment has work and has not advanced for `myelin.streams.stall-timeout`, in which case only the application's log says why.",
+      "An application reports an error for a segment of a persistent stream, or an event has failed and waits for a retry. Or a segment has work and has not advanced for `myelin.streams.stall-timeout`, in which case only the application's log says why.",
     remedy:
-      'Fix the cause in the application, or [skip the event](../how-to/unblock-a-persistent-stream.md). An error stays until the segment advances, or the stream is reset or deleted.'
+      'Fix the cause in the application, or [skip the event](../how-to/unblock-a-persistent-stream.md). An error stays until the event is handled, or the stream is reset or deleted.'
   },
   streamAbandoned: {
     meaning: 'A persistent stream has had no client for `myelin.streams.stall-timeout`.',

@@ -117,6 +117,12 @@ t.test('mistakes are explained', async t => {
     run(() => ChargeRequested(a)),
     { name: 'AssertionError' }
   )
+  const Mailed = defineEvent('Mailed', {
+    schema: z.object({ appointment: z.string(), email: z.string() }),
+    tags: ({ appointment }) => ({ appointment }),
+    personal: { appointment: ['email'] }
+  })
+  t.throws(() => deadline(Mailed({ ...a, email: 'a@example.com' }), { after: 1 }), /has personal fields/)
   await t.rejects(given().when(empty()).thenAppends(), /has no handler/)
   t.throws(() => defineProcess('p', { tag: 'appointment', retry: { maxDelay: '8d' } }), /retry.maxDelay/)
   t.throws(() => empty().effect(Booked, { run() {} } as never), /failed must be a function/)
