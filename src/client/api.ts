@@ -1,8 +1,12 @@
 import type { Rpc } from '../wire/generated/rpcs.js'
 import type { DefinedEvent, Versioned } from './model/event.js'
 import type { States } from './model/state.js'
-import type { RunnableProcess } from './processes/definition.js'
-import type { Processor, ReachedOptions, RunningProcessor } from './projections/definition.js'
+import type {
+  Processor,
+  ReachedOptions,
+  RunnableProcess,
+  RunningProcessor
+} from './projections/definition.js'
 import type {
   Abortable,
   AggregateEvent,
@@ -149,12 +153,13 @@ export interface Events<S = Schema> extends Decider<S> {
   ): Promise<void>
   /**
    * Permanently masks the `personal` fields of the stored and scheduled events with a tag, in all their versions, and appends `Erased`. It
-   * is safe to repeat. `events` must cover every event with the tag; a type's name says that it has no personal fields. Nothing changes if a
-   * version is not covered (AXONIQ-2311), or if a schema refuses its masks (`TypeError`). Needs the role ERASE, besides reading events.
+   * is safe to repeat. `events` must cover every event with the tag; a type's name says that it has no personal fields, and a process covers
+   * its own records. Nothing changes if a version is not covered (AXONIQ-2311), or if a schema refuses its masks (`TypeError`). Needs the role
+   * ERASE, besides reading events.
    */
   erase(
     tag: { readonly [Key in keyof Tags<S>]?: string },
-    events: readonly ((EventReader & Versioned) | string)[],
+    events: readonly ((EventReader & Versioned) | RunnableProcess | string)[],
     options?: Abortable
   ): Promise<Erasure>
   /** Returns the position that the next event will have. */

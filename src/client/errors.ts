@@ -119,6 +119,9 @@ export class ClosedError extends MyelinError {
   }
 }
 
+/** An event was written by a newer release of the application. The fault lies with this instance, not with the event. */
+export class NewerVersionError extends TypeError {}
+
 // Make `instanceof` match other copies of these classes, because a library or a plugin may bundle its own copy of the package.
 for (const [name, type] of Object.entries({
   MyelinError,
@@ -128,7 +131,8 @@ for (const [name, type] of Object.entries({
   OutcomeUnknownError,
   ConnectionError,
   HandlerError,
-  ClosedError
+  ClosedError,
+  NewerVersionError
 })) {
   const brand = Symbol.for(`myelin:client:${name}`)
   Object.defineProperty(type.prototype, brand, { value: true })

@@ -48,7 +48,6 @@ export {
   type EffectOptions,
   type Process,
   type ProcessOptions,
-  type RunnableProcess,
   type StepContext
 } from './processes/definition.js'
 export * from './projections/definition.js'

@@ -5,6 +5,7 @@ import t, { type Test } from 'tap'
 import * as yup from 'yup'
 import { z } from 'zod'
 import { connect } from '../../src/client/entry.js'
+import { NewerVersionError } from '../../src/client/errors.js'
 import { encodeCriteria } from '../../src/client/events/criteria.js'
 import {
   type Decider,
@@ -16,7 +17,6 @@ import {
   type StandardSchema
 } from '../../src/client/index.js'
 import { decodeData, encodeData } from '../../src/client/messages.js'
-import { NewerVersionError } from '../../src/client/model/event.js'
 import { startServer } from '../../src/testing.js'
 import { intercepting } from '../activation/fixtures.js'
 import { collect, failure, gate, range } from './support/helpers.js'

@@ -1,4 +1,4 @@
-import { rpcs } from '../../src/client/entry.js'
+import { defineSubscription, Erased, rpcs, Shredded } from '../../src/client/entry.js'
 import { collect } from '../client/support/helpers.js'
 import { runInProcess } from '../support/command-line.js'
 import type { ServerProcess } from '../support/server-process.js'
@@ -361,6 +361,24 @@ export const GATED_FEATURES: readonly GatedFeature[] = [
     },
     accepted: /^registered$/,
     refused: /Nothing was changed.*(expiry|the role (BACKUP|ERASE)).*upgrade .*node-3/
+  })),
+  ...[
+    { name: 'a retry policy', options: { retry: { delay: '1m' } } as const, added: [] },
+    { name: 'adding a handler to a subscription', options: {}, added: [Shredded] }
+  ].map(({ name, options, added }, i) => ({
+    name,
+    since: '1.0.0',
+    async attempt(server: ServerProcess, round: string) {
+      const context = `subscribed-${i}-${round}`
+      await createContext(server, context)
+      return withClient(server, context, async ({ events }) => {
+        await events.start(defineSubscription('s').on(Erased, () => {}))
+        await events.start(defineSubscription('s', options).on([Erased, ...added], () => {}))
+        return 'started'
+      }).catch(String)
+    },
+    accepted: /^started$/,
+    refused: /needs retry policies|Adding a handler.*older version|other event types, which cannot change/
   })),
   {
     name: 'importing events',

@@ -1,5 +1,5 @@
 /** Decides whose fault a failed batch is (ADR 65). Nothing here does I/O. */
-import { NewerVersionError } from '../model/event.js'
+import { NewerVersionError } from '../errors.js'
 
 /**
  * - `event`: it would fail on any instance. Only this counts as an attempt, and can park the event.

@@ -1,14 +1,18 @@
 /** Has the server erase the personal fields that event definitions declare (ADR 58). */
+
 import type { DeclaredVersion, MaskedEvent } from '../../wire/generated/erasure.js'
 import { rpcs } from '../../wire/generated/rpcs.js'
 import type { Erasure } from '../api.js'
 import { retrying, TimedRetry } from '../calls/retry.js'
 import type { Session } from '../calls/session.js'
 import { checkArray, checkName, checkObject, checkOptions, invalid } from '../check.js'
-import { hasCode, MyelinError, reasonOf } from '../errors.js'
+import { hasCode, MyelinError, NewerVersionError, reasonOf } from '../errors.js'
 import { decodeData } from '../messages.js'
-import { NewerVersionError, type Versioned } from '../model/event.js'
+import type { Versioned } from '../model/event.js'
 import { storedTypesOf } from '../model/versions.js'
+import { isProcess } from '../processes/definition.js'
+import { recordTypesOf } from '../processes/records.js'
+import type { RunnableProcess } from '../projections/definition.js'
 import type { Abortable, EventReader } from '../types.js'
 
 export type Erasable = (EventReader & Versioned) | string
@@ -16,14 +20,17 @@ export type Erasable = (EventReader & Versioned) | string
 export async function erase(
   session: Session,
   tag: Readonly<Record<string, string>>,
-  events: readonly Erasable[],
+  definitions: readonly (Erasable | RunnableProcess)[],
   options: Abortable
 ): Promise<Erasure> {
   const { signal } = checkOptions(options)
   const [tagKey, ...others] = Object.keys(checkObject('tag', tag))
   if (tagKey === undefined || others.length > 0) throw invalid('tag', 'one tag, such as { patient: id }', tag)
   const tagValue = checkName(`tag.${tagKey}`, tag[tagKey])
-  const version = Array.from(checkArray('events', events)).flatMap(event => declare(event, tagKey))
+  const events = Array.from(checkArray('events', definitions)).flatMap<Erasable>(each =>
+    isProcess(each) ? Object.values(recordTypesOf(each.name)) : each
+  )
+  const version = events.flatMap(event => declare(event, tagKey))
   if (!version.some(({ path }) => path.length > 0))
     throw new TypeError(
       `None of the events declares personal fields for the tag ${tagKey}. Check its spelling`

@@ -29,10 +29,14 @@ import { detached, sending } from '../middleware/chain.js'
 import { type Outcome, toAppended, toDecided } from '../model/decision.js'
 import { type DefinedEvent, isDefined, resolveEvent } from '../model/event.js'
 import { listStates, type State } from '../model/state.js'
-import type { RunnableProcess } from '../processes/definition.js'
 import type { Host } from '../processes/steps.js'
 import { createRunner } from '../projections/create-runner.js'
-import type { Processor, ReachedOptions, RunningProcessor } from '../projections/definition.js'
+import type {
+  Processor,
+  ReachedOptions,
+  RunnableProcess,
+  RunningProcessor
+} from '../projections/definition.js'
 import type { Runner } from '../projections/runner.js'
 import type {
   Abortable,
@@ -203,7 +207,11 @@ export class EventsClient {
     return this.session.track(cancelSchedule(this.session, which, options))
   }
 
-  erase(tag: Record<string, string>, events: readonly Erasable[], options: Abortable = {}): Promise<Erasure> {
+  erase(
+    tag: Record<string, string>,
+    events: readonly (Erasable | RunnableProcess)[],
+    options: Abortable = {}
+  ): Promise<Erasure> {
     return this.session.track(erase(this.session, tag, events, options))
   }
 

@@ -252,8 +252,17 @@ export class Subscription {
     const { signal } = lease.revocation
     const { clock } = this.session.options
     const backoff = new Backoff(this.session, signal)
-    const acknowledge = (position: number) =>
-      call.write({ request: { $case: 'acknowledgeProgress', value: { segment, position } } })
+    let unsent: number | undefined
+    const acknowledge = (position = unsent) => {
+      unsent = undefined
+      if (position !== undefined)
+        call.write({ request: { $case: 'acknowledgeProgress', value: { segment, position } } })
+    }
+    // Events that are handled one by one without waiting for anything share an acknowledgement.
+    const acknowledgeSoon = (position: number) => {
+      if (unsent === undefined) void setImmediate().then(() => acknowledge())
+      unsent = position
+    }
     let attempts = 0
     if (this.hooks.seek !== undefined) await this.#seek(call, segment, signal)
     for (;;) {
@@ -261,7 +270,10 @@ export class Subscription {
       const isSingle = this.hooks.isOneByOne || clock.monotonicMs() < this.#contendedUntilMs
       if (!isSingle && backlog.canBatchGrow) await this.#fillBatch(backlog)
       if (backlog.isEmpty && !signal.aborted) lease.reopen()
-      if (signal.aborted) return acknowledge(PENDING_WORK_DONE)
+      if (signal.aborted) {
+        acknowledge()
+        return acknowledge(PENDING_WORK_DONE)
+      }
       const batch = backlog.nextBatch(isSingle)
       const { position } = batch.at(-1)!
       const event = batch[0]!
@@ -276,7 +288,7 @@ export class Subscription {
       try {
         await this.handle(batch, { segment, signal, ...(memory && { memory }) })
       } catch (error) {
-        if (error instanceof StoppedAfter) acknowledge(error.position)
+        acknowledge(error instanceof StoppedAfter ? error.position : unsent)
         if (signal.aborted) continue
         const party = (this.hooks.blame ?? blame)(error)
         if (party === 'event' && isIsolated) attempts = (attempts || failedAttemptsOf(event)) + 1
@@ -295,7 +307,8 @@ export class Subscription {
         memory?.close()
       }
       attempts = 0
-      acknowledge(position)
+      if (this.hooks.isOneByOne) acknowledgeSoon(position)
+      else acknowledge(position)
       backlog.batchDone()
       backoff.reset()
       this.#retry.progressed()

@@ -1,7 +1,7 @@
 /** Event definitions: how the data of a type is validated and tagged when it is written, and upcast when it is read (ADR 63). */
 import { isDeepStrictEqual } from 'node:util'
 import { checkFunction, checkInteger, checkName, checkObject, invalid } from '../check.js'
-import { reasonOf } from '../errors.js'
+import { NewerVersionError, reasonOf } from '../errors.js'
 import { checkJson, stringify } from '../json.js'
 import type { AggregatePosition, Awaitable, EventReader, Message, NewEvent, Tags } from '../types.js'
 import { copyOf } from './copy.js'
@@ -10,9 +10,6 @@ import { andThen, isPromise, type StandardSchema, validate } from './schema.js'
 import { type EventVersion, numberedVersions, versionNumberOf } from './versions.js'
 
 export type { EventReader }
-
-/** An event was written by a newer release of the application. The fault lies with this instance, not with the event. */
-export class NewerVersionError extends TypeError {}
 
 export interface EventOptions<Input, Data, TagKey extends string, Previous = never> {
   /** Validates the data when it is written, and again when it is read. Its output is stored. */

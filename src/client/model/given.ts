@@ -1,4 +1,5 @@
 /** Tests a decision or a process without a server. Events are validated, encoded, selected and upcast by the same code as in production. */
+
 import { AssertionError, deepStrictEqual } from 'node:assert'
 import type { TaggedEvent } from '../../wire/generated/dcb.js'
 import type { DecideOptions, Decider } from '../api.js'
@@ -8,8 +9,9 @@ import { encodeCriteria, matches } from '../events/criteria.js'
 import { fromSequenced } from '../events/stored-events.js'
 import { toTaggedEvent } from '../events/transaction.js'
 import { resolveOptions } from '../options.js'
-import type { RunnableProcess } from '../processes/definition.js'
+import { isProcess } from '../processes/definition.js'
 import { Simulation } from '../processes/simulation.js'
+import type { RunnableProcess } from '../projections/definition.js'
 import type { Duration, Message, NewEvent } from '../types.js'
 import { toDecided } from './decision.js'
 import { type DefinedEvent, resolveEvent } from './event.js'
@@ -84,8 +86,7 @@ function whenRunning(
   process: RunnableProcess,
   occurrences: readonly Occurrence[]
 ): WhenRunning {
-  if (process?.effects === undefined)
-    throw invalid('The argument of when', 'a function or a process', process)
+  if (!isProcess(process)) throw invalid('The argument of when', 'a function or a process', process)
 
   async function run() {
     const log: TaggedEvent[] = []

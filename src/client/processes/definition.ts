@@ -1,9 +1,14 @@
 /** Definitions of processes. A process is a subscription whose handlers are steps (ADR 77). */
 import { checkDuration, checkFunction, checkName, checkObject, invalid } from '../check.js'
-import { DEFAULT_RETRY, type RetryOptions, type RetryPolicy, toRetryPolicy } from '../events/retry-policy.js'
+import { DEFAULT_RETRY, type RetryOptions, toRetryPolicy } from '../events/retry-policy.js'
 import { type OneOrMore, withHandler } from '../model/handlers.js'
 import type { State, States } from '../model/state.js'
-import type { EventHandler, Processor, SubscriptionOptions } from '../projections/definition.js'
+import type {
+  EventHandler,
+  Processor,
+  RunnableProcess,
+  SubscriptionOptions
+} from '../projections/definition.js'
 import type { Awaitable, DataReadBy, Duration, EventReader, StoredEvent } from '../types.js'
 import type { Actions } from './actions.js'
 import { type CommandRecord, type DeadlineRecord, recordTypesOf } from './records.js'
@@ -26,6 +31,8 @@ export interface StepContext<Value> {
   /** Its present state, which includes the event and any later ones. */
   readonly state: Value
   readonly event: StoredEvent
+  /** The name of the event's context. */
+  readonly context: string
 }
 
 export interface EffectOptions<Data, Value> {
@@ -50,12 +57,6 @@ export interface EffectOptions<Data, Value> {
 type Result = Awaitable<Actions | void>
 type Tagged<Tag extends string> = EventReader & {
   readonly tags: ((data: never) => Record<Tag, unknown>) | undefined
-}
-
-/** What `Events.start` and `given` need from a process. */
-export interface RunnableProcess extends Pick<Processor, 'name' | 'options' | 'handlers'> {
-  /** The retry policies of its effects, by the type of their event. */
-  readonly effects: ReadonlyMap<string, RetryPolicy>
 }
 
 /** A long-running process for each entity. */
@@ -111,8 +112,8 @@ export function defineProcess<Tag extends string, Value = undefined>(
   >
 }
 
-export function isProcess(definition: object): definition is RunnableProcess {
-  return 'effects' in definition
+export function isProcess(definition: unknown): definition is RunnableProcess {
+  return Object(definition).effects !== undefined
 }
 
 function define(
@@ -123,10 +124,11 @@ function define(
 ): unknown {
   const { tag, state, ...streamOptions } = options
   const stateOf = ({ entity }: Step) => (state === undefined ? {} : { 'myelin.state': state(entity.id) })
-  const contextOf = ({ entity, event }: Step, values: Record<string, unknown>) => ({
+  const contextOf = ({ entity, event, context }: Step, values: Record<string, unknown>) => ({
     id: entity.id,
     state: values['myelin.state'],
-    event
+    event,
+    context
   })
 
   function withStep(events: OneOrMore<Tagged<string>>, run: (step: Step, data: unknown) => Promise<void>) {
@@ -192,9 +194,9 @@ function asHandler(
   idsOf: (data: unknown, event: StoredEvent) => string | readonly string[],
   run: (step: Step, data: unknown) => Promise<void>
 ): EventHandler<unknown, unknown> {
-  return async (data, context) => {
-    const { event, signal, host } = context as typeof context & { readonly host: Host }
+  return async (data, info) => {
+    const { event, context, signal, host } = info as typeof info & { readonly host: Host }
     for (const id of [idsOf(data, event)].flat())
-      await run({ host, entity: { process, tag, id }, event, signal }, data)
+      await run({ host, entity: { process, tag, id }, event, context, signal }, data)
   }
 }

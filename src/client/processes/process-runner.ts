@@ -1,10 +1,9 @@
 import type { Session } from '../calls/session.js'
 import type { Reader } from '../events/reader.js'
 import type { RetryPolicy } from '../events/retry-policy.js'
-import type { Processor } from '../projections/definition.js'
+import type { Processor, RunnableProcess } from '../projections/definition.js'
 import { SubscriptionRunner } from '../projections/subscription-runner.js'
 import type { StoredEvent } from '../types.js'
-import type { RunnableProcess } from './definition.js'
 import type { Host } from './steps.js'
 
 /** An effect occupies its segment while it runs, so one segment would let a slow provider hold up every entity. */

@@ -1,4 +1,5 @@
 /** Runs a process without a server, for `given`. It takes the same steps as in production, on a clock that only the test advances. */
+
 import type { TaggedEvent } from '../../wire/generated/dcb.js'
 import type { Decider, ScheduleOptions } from '../api.js'
 import { checkDuration } from '../check.js'
@@ -6,8 +7,8 @@ import { delayAfter } from '../events/retry-policy.js'
 import { fromSequenced } from '../events/stored-events.js'
 import { checkComplete } from '../model/handlers.js'
 import { resolveOptions } from '../options.js'
+import type { RunnableProcess } from '../projections/definition.js'
 import type { Duration, Message, NewEvent, StoredEvent } from '../types.js'
-import type { RunnableProcess } from './definition.js'
 import { recordTypesOf } from './records.js'
 import { EffectFailure, type Host } from './steps.js'
 
@@ -94,7 +95,7 @@ export class Simulation {
   async #deliver(delivery: Delivery): Promise<void> {
     const { event } = delivery
     const { event: reader, handle } = this.process.handlers.get(event.type)!
-    const context = { event, signal: new AbortController().signal, host: this.#host }
+    const context = { event, context: 'default', signal: new AbortController().signal, host: this.#host }
     try {
       await handle(await reader.parse(event), context)
       this.#deliveries.splice(this.#deliveries.indexOf(delivery), 1)

@@ -30,6 +30,8 @@ export interface Step {
   readonly host: Host
   readonly entity: Entity
   readonly event: StoredEvent
+  /** The name of the event's context. */
+  readonly context: string
   readonly signal: AbortSignal
 }
 

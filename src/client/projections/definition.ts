@@ -1,7 +1,7 @@
 /** Definitions of projections and subscriptions. They are plain data, which `Events.start` runs (ADR 65). */
 
 import { checkFunction, checkInteger, checkName, checkObject } from '../check.js'
-import { type RetryOptions, toRetryPolicy } from '../events/retry-policy.js'
+import { type RetryOptions, type RetryPolicy, toRetryPolicy } from '../events/retry-policy.js'
 import type { EventReader } from '../model/event.js'
 import { type Handlers, type OneOrMore, withHandler } from '../model/handlers.js'
 import type { Abortable, DataReadBy, Duration, StoredEvent, SubscribeOptions } from '../types.js'
@@ -44,6 +44,12 @@ export interface Processor<Context = unknown, TagKey extends string = never> {
     event: OneOrMore<Reader>,
     handle: EventHandler<DataReadBy<Reader>, Context>
   ): Processor<Context, TagKey>
+}
+
+/** What `Events.start` and `given` need from a process. */
+export interface RunnableProcess extends Pick<Processor, 'name' | 'options' | 'handlers'> {
+  /** The retry policies of its effects, by the type of their event. */
+  readonly effects: ReadonlyMap<string, RetryPolicy>
 }
 
 export interface ReachedOptions extends Abortable {

@@ -1,10 +1,9 @@
 import type { GetProgressResponse, NextAttempt, SkippedEvent } from '../../wire/generated/stream-control.js'
 import type { BatchHandler } from '../api.js'
-import { MyelinError } from '../errors.js'
+import { MyelinError, NewerVersionError } from '../errors.js'
 import { blame, type Party } from '../events/blame.js'
 import { DEFAULT_RETRY, delayAfter, type RetryPolicy, toRetryPolicy } from '../events/retry-policy.js'
 import { type Failure, Subscription, type SubscriptionHooks } from '../events/subscription.js'
-import { NewerVersionError } from '../model/event.js'
 import type { StoredEvent, SubscribeOptions } from '../types.js'
 import { EventFailure, Runner, type Status } from './runner.js'
 

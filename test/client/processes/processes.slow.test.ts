@@ -1,7 +1,18 @@
 import t, { type Test } from 'tap'
-import { command, deadline, defineProcess, defineSubscription, Rejection } from '../../../src/client/entry.js'
+import { z } from 'zod'
+import {
+  command,
+  deadline,
+  defineEvent,
+  defineProcess,
+  defineProjection,
+  defineSubscription,
+  Rejection
+} from '../../../src/client/entry.js'
 import { testServer } from '../../support/test-server.js'
 import { until } from '../../support/until.js'
+import { needsSqlite, openSqlite } from '../projections/databases.js'
+import { applied } from '../projections/fixture.js'
 import { collect, gate } from '../support/helpers.js'
 import * as clinic from './clinic-model.js'
 
@@ -186,6 +197,60 @@ t.test('a command keeps its id until it is answered, and a rejection comes back 
   await server.clock.advance('1h')
   t.same([ids.length, new Set(ids).size, await typesOf('a')], [2, 1, ['Booked', 'ChargeFailed']])
 })
+
+t.test('an erasure reaches a request that waits for a retry, and its error', async t => {
+  const { server, events } = await open(t)
+  const MailRequested = defineEvent('MailRequested', {
+    schema: z.object({ appointment: z.string(), to: z.string() }),
+    tags: ({ appointment }) => ({ appointment }),
+    personal: { appointment: ['to'] }
+  })
+  const addresses: string[] = []
+  const process = defineProcess('mail', { tag: 'appointment', retry: { delay: '1h' } })
+    .on(Booked, (_, { id }) => deadline(ReminderDue({ appointment: id }), { after: '9d' }))
+    .effect(MailRequested, {
+      run: ({ to }) => Promise.reject(new Error(addresses[addresses.push(to) - 1])),
+      failed() {}
+    })
+  await events.start(process)
+  await events.append([Booked(bookingOf('a')), MailRequested({ appointment: 'a', to: 'ada@example.com' })])
+  await server.clock.advance(0)
+  await until('the error is stored', async () => /ada@/.test(await server.run('streams', 'list', 'mail')))
+  const { count, remaining } = await events.erase({ appointment: 'a' }, [Booked, MailRequested, process])
+  t.same([count, remaining], [1, []])
+  t.notMatch(await server.run('streams', 'list', 'mail'), /ada@/)
+  await server.clock.advance('1h')
+  t.same(addresses, ['ada@example.com', 'erased@example.invalid'])
+})
+
+t.test(
+  'a projection records the events that wait, and applies them once and in order',
+  needsSqlite,
+  async t => {
+    const { server, events } = await open(t)
+    const db = openSqlite()
+    let isBroken = true
+    const running = await events.start(
+      defineProjection('log', {
+        ...BY_APPOINTMENT,
+        store: db.store,
+        setup: transaction =>
+          db.query(transaction, 'CREATE TABLE applied_v1 (id integer PRIMARY KEY, n integer)')
+      }).on(Booked, async (_, { event, transaction }) => {
+        await db.query(transaction, `INSERT INTO applied_v1 (n) VALUES (${event.position})`)
+        if (event.position === 1 && isBroken) throw new Error('Bug')
+      })
+    )
+    await events.append(['a', 'b', 'a', 'b'].map(id => Booked(bookingOf(id))))
+    await server.clock.advance('1m')
+    await running.reached((await events.append([Booked(bookingOf('c'))])).marker)
+    t.same(await applied(db), [0, 2, 4])
+    isBroken = false
+    await server.clock.advance('1m')
+    await running.reached()
+    t.same(await applied(db), [0, 2, 4, 1, 3])
+  }
+)
 
 t.test('a shutdown waits for a running effect, and stores its result', async t => {
   const { events, connect, typesOf } = await open(t)

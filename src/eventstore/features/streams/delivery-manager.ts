@@ -2,8 +2,8 @@ import type { ApiServices, LeaderTask } from '../../core/feature.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import type { Consumer, ConsumerSink } from './consumer.js'
 import { roomFor } from './parked-events.js'
+import { ParkedQueue } from './parked-queue.js'
 import type { TagChangeLog } from './retagged-events.js'
-import { RetryQueue } from './retry-queue.js'
 import { StreamDelivery, type StreamDeliveryDeps } from './stream-delivery.js'
 import { streamsNoLongerServedError, unknownStreamError } from './stream-errors.js'
 import type { StreamOptions } from './stream-options.js'
@@ -84,7 +84,7 @@ export class DeliveryManager implements StreamDeliveryDeps {
         const hasDatabase = record.definition.isProjection === true
         const tokens = hasDatabase ? delivery?.statedPositions(record) : this.positionsOf(record)
         const parked = this.parkedOf(record)
-        const queue = new RetryQueue({ ...record, parked })
+        const queue = new ParkedQueue({ ...record, parked })
         const waiting = parked.find(event => queue.isWaiting(event))?.token ?? Number.POSITIVE_INFINITY
         const position = tokens === undefined ? -1 : Math.min(Math.min(...tokens) + 1, waiting)
         return { id: record.id, position, hasDatabase, clientIds: delivery?.clientIds ?? [] }

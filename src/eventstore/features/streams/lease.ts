@@ -55,7 +55,7 @@ export class Lease {
         next?: NextAttempt | undefined
       }
     | undefined
-  /** The event before which the segment has stopped, because of a parked event; see `RetryQueue.treatmentOf`. */
+  /** The event before which the segment has stopped, because of a parked event; see `ParkedQueue.treatmentOf`. */
   stoppedAt: { readonly token: number; readonly keyHash: number } | undefined
   /** Whether a batch of new events has been read for it. */
   hasRead = false

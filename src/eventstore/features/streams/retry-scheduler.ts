@@ -3,9 +3,9 @@ import type { NextAttempt } from '../../../wire/generated/stream-control.js'
 import { readKeyHash } from './event-partitioner.js'
 import { FeedReader, type FeedReaderDeps } from './feed-reader.js'
 import type { Lease } from './lease.js'
+import { ParkedQueue } from './parked-queue.js'
 import type { ProgressWriter, ProgressWriterDeps } from './progress-writer.js'
 import { PARKED_ERROR_BYTES_MAX, retainedText } from './retained-text.js'
-import { RetryQueue } from './retry-queue.js'
 import { sampleIntervalMs } from './stream-options.js'
 import {
   RETRY_FEATURE_VERSION,
@@ -56,8 +56,8 @@ export class RetryScheduler {
     return (record && changes.length > 0 ? withProgress(record, changes) : record)?.parked ?? []
   }
 
-  get queue(): RetryQueue {
-    return new RetryQueue({ parked: this.parked, positions: this.#record?.positions ?? [] })
+  get queue(): ParkedQueue {
+    return new ParkedQueue({ parked: this.parked, positions: this.#record?.positions ?? [] })
   }
 
   get room(): number {

@@ -18,9 +18,9 @@ import { DeliveryManager } from './delivery-manager.js'
 import { BY_AGGREGATE, BY_PROPERTY, BY_TAG, EventPartitioner, readKeyHash } from './event-partitioner.js'
 import { HEAD } from './explicit-options.js'
 import { FeedReader } from './feed-reader.js'
+import { ParkedQueue } from './parked-queue.js'
 import { ProgressMonitor } from './progress-monitor.js'
 import type { TagChangeLog } from './retagged-events.js'
-import { RetryQueue } from './retry-queue.js'
 import { cutStreams } from './stream-cut.js'
 import { invalidRequestError, quoteTruncated } from './stream-errors.js'
 import type { SelectionRequest, StreamOptions } from './stream-options.js'
@@ -282,7 +282,7 @@ export class StreamApi {
     })
     const { isPaused = false, positions = [], discarded = [] } = record ?? {}
     const parked = record ? this.deliveries.parkedOf(record) : []
-    const queue = new RetryQueue({ parked, positions })
+    const queue = new ParkedQueue({ parked, positions })
     const skipped = [
       ...parked.map(event => ({
         token: event.token,
@@ -389,7 +389,7 @@ export class StreamApi {
       keepsOrder: _keepsOrder,
       ...shown
     } = definition
-    const queue = new RetryQueue(record)
+    const queue = new ParkedQueue(record)
     const parked = (record.parked ?? []).map(event => {
       const { keyHash: _keyHash, ...status } = event
       const behind = queue.behind(event)

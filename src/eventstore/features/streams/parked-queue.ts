@@ -8,7 +8,7 @@ export type Treatment = 'send' | 'pass' | 'park' | 'stop'
  * A view of a stream's parked events that tells which are due, and which later events have to wait for them. Events with the same `keyHash`
  * leave it in the order of their tokens (ADR 77).
  */
-export class RetryQueue {
+export class ParkedQueue {
   readonly #events: readonly ParkedEvent[]
   readonly #segments: number
   readonly #byToken = new Map<number, ParkedEvent>()
