@@ -27,7 +27,7 @@ export function streamHealth(eventStore: Pick<EventStore, 'stores'>): HealthChec
 
 /** Returns the most pressing problem of a stream. It follows from the replicated state, so all replicas report the same. */
 function problemOf(store: ContextStore, record: StreamRecord): Problem | undefined {
-  const { monitor } = store.feature(streamFeature)
+  const { monitor, deliveries } = store.feature(streamFeature)
   if (monitor.isPaused(record)) return undefined
   const { id, errors, stalls = {}, parked = [], abandonedSinceMs } = record
   const failing = Object.keys(errors).find(segment => errors[+segment] !== '')
@@ -57,11 +57,17 @@ function problemOf(store: ContextStore, record: StreamRecord): Problem | undefin
     ({ attempts, isRetrying, keyHash }) => keyHash !== undefined && isRetrying && attempts > 0
   )
   const stopping = parked.find(({ stopsSegment }) => stopsSegment)
-  const first = stopping ?? failed[0]
+  const isFull = parked.some(({ keyHash }) => keyHash !== undefined) && deliveries.roomOf(id) <= 0
+  const first = stopping ?? failed[0] ?? (isFull ? parked[0] : undefined)
   // A segment that waits for a parked event is stalled too, but that event is the cause.
-  if (failing === undefined && first !== undefined && (stopping !== undefined || stuck === undefined)) {
+  if (
+    failing === undefined &&
+    first !== undefined &&
+    (stopping !== undefined || isFull || stuck === undefined)
+  ) {
     const others = stopping ? 'All later events of its segment' : 'The later events of its sequence key'
-    const meaning = `${describeFailure(first)}. ${others} wait for it`
+    const limit = `The stream has reached its limit of ${parked.length} parked events, and stops until it has fewer`
+    const meaning = `${describeFailure(first)}. ${isFull ? limit : `${others} wait for it`}`
     const retry = 'Fix the cause in the application, and then retry the event, or discard it'
     return { ...problem('streamFailing', 'is in error', meaning, retry), quote: first.error }
   }

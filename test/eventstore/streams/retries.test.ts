@@ -158,13 +158,16 @@ t.test('at the limit, the stream stops, and goes on when there is room', async t
     await fail(client, 3, 1000),
     range(4, 23).filter(token => token !== 13)
   )
-  t.same(await fail(client, 15, 2000), [], 'a failing event then stops its segment')
-  t.match(await parkedOf(fixture), [{ token: 3 }, { token: 13 }, { token: 15, stopsSegment: true }])
-  t.match(await findings(fixture), /Event 15 .* All later events of its segment wait/)
+  t.same(await fail(client, 15, 2000), [], 'a failing event then stops it')
+  t.match(await parkedOf(fixture), [{ token: 3 }, { token: 13 }, { token: 15 }])
+  t.match(await findings(fixture), /reached its limit of 3 parked events/)
   await fixture.pass(1000)
-  t.same(await drain(client), [3, 13])
+  t.same(
+    (await drain(client)).sort((a, b) => a - b),
+    [3, 13, ...except(16, 25)]
+  )
   await fixture.pass(1000)
-  t.same(await drain(client), range(15, 30))
+  t.same(await drain(client), [15, 25])
 })
 
 t.test('until all nodes are upgraded, a failed event stays with its client', async t => {

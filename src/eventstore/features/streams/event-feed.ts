@@ -268,11 +268,7 @@ export class EventFeed {
     })
     const { retries } = this.delivery
     const { queue } = retries
-    let room: number | undefined
-    const takeRoom = () => {
-      room ??= retries.room
-      return room-- > 0
-    }
+    let room = queue.size === 0 ? 0 : retries.room
     const discarded = new Set(this.deps.state.current.records.get(this.record.id)?.discarded)
     for (const lease of receivers) if (lease !== undefined) lease.hasRead = true
     const noticeTokenMax = this.#noticeTokenMax()
@@ -287,10 +283,12 @@ export class EventFeed {
       // Only a store knows what it has applied.
       if (treatment === 'skip' && lease.committedToken === undefined) return
       const keyHash = hashes[i]!
-      const queued = queue.size === 0 ? 'send' : queue.treatmentOf(token, keyHash, segment, takeRoom)
+      const queued = queue.size === 0 ? 'send' : queue.treatmentOf(token, keyHash, segment, room)
       if (queued === 'stop') lease.stoppedAt = { token, keyHash }
-      if (queued === 'park')
+      if (queued === 'park') {
         retries.parkBehind(lease, labelOf(asClassicEvent(events[i]!, token), token), keyHash)
+        room--
+      }
       const isQueued = queued === 'park' || queued === 'pass'
       // A store has to record the events that it skips.
       if (isQueued && lease.committedToken === undefined) return

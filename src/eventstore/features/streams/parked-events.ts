@@ -39,7 +39,7 @@ export function parkEvent(
   const suspect = stalls?.[segment]?.suspect
   const known = parked.find(event => event.token === token)
   if (known?.retryAtMs !== undefined) {
-    const ended = rescheduled(known, false, { stopsSegment: others.length >= parkedMax })
+    const ended = rescheduled(known, false, {})
     return { ...record, parked: parked.map(event => (event === known ? ended : event)) }
   }
   if (suspect?.token !== token)

@@ -16,10 +16,12 @@ export class ParkedQueue {
   readonly #firstByKey = new Map<number, number>()
   /** The token of the first event that stops each segment. */
   readonly #stopBySegment = new Map<number, number>()
+  readonly #lastBySegment = new Map<number, number>()
 
   constructor({ parked = [], positions }: Pick<StreamRecord, 'parked' | 'positions'>) {
     this.#events = parked
     this.#segments = positions.length
+    for (const event of parked) this.#lastBySegment.set(this.segmentOf(event), event.token)
     for (const event of parked.toReversed()) {
       this.#byToken.set(event.token, event)
       if (event.keyHash !== undefined) this.#firstByKey.set(event.keyHash, event.token)
@@ -55,13 +57,15 @@ export class ParkedQueue {
     )
   }
 
-  /** `hasRoom` returns whether the stream may park another event. */
-  treatmentOf(token: number, keyHash: number, segment: number, hasRoom: () => boolean): Treatment {
+  /** `room` is how many more events the stream may park. A failed event is parked regardless, and the stream then stops until there is room. */
+  treatmentOf(token: number, keyHash: number, segment: number, room: number): Treatment {
     if (token > (this.#stopBySegment.get(segment) ?? token)) return 'stop'
     const event = this.get(token)
     if (event !== undefined) return event.keyHash === undefined ? 'send' : 'pass'
-    if (this.behind({ token, keyHash }) === undefined) return 'send'
-    return hasRoom() ? 'park' : 'stop'
+    if (this.behind({ token, keyHash }) !== undefined) return room > 0 ? 'park' : 'stop'
+    // After a resize or a seek, a segment has to reach its parked events before it can retry them.
+    const isFull = room < 0 && this.#firstByKey.size > 0
+    return isFull && token > (this.#lastBySegment.get(segment) ?? -1) ? 'stop' : 'send'
   }
 
   /** Returns the events that are to be retried and are first in their sequence, by token. Their `retryAtMs` may still lie ahead. */

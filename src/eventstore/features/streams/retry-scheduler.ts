@@ -18,7 +18,7 @@ import type { EventLabel, ParkedEvent } from './stream-summary.js'
 
 export type RetrySchedulerDeps = FeedReaderDeps &
   ProgressWriterDeps & {
-    /** Returns how many more events a stream may park. It is negative if events that stop their segments exceed the limit. */
+    /** Returns how many more events a stream may park. It is negative if failed events have exceeded the limit. */
     roomOf(id: string): number
   }
 
@@ -80,14 +80,16 @@ export class RetryScheduler {
       if (retryAtMs > nowMs) this.nextDueMs = Math.min(this.nextDueMs, retryAtMs)
       else if (!due.has(segment) && this.#mayRetry(segment, event)) due.set(segment, event)
     }
-    const hasRoom = () => this.room > 0
+    let room: number | undefined
     for (const lease of this.stream.leases.values()) {
       const { segment, stoppedAt } = lease
       const event = due.get(segment)
       if (!lease.isRetrying)
         lease.retry = event && (lease.retry?.token === event.token ? lease.retry : retryOf(event))
       else if (!queue.get(lease.retry!.token)?.isRetrying) this.stream.revoke(lease)
-      if (stoppedAt && queue.treatmentOf(stoppedAt.token, stoppedAt.keyHash, segment, hasRoom) !== 'stop')
+      if (stoppedAt === undefined) continue
+      room ??= this.room
+      if (queue.treatmentOf(stoppedAt.token, stoppedAt.keyHash, segment, room) !== 'stop')
         lease.stoppedAt = undefined
     }
     // The wall clock can jump, and other streams can make room.
@@ -117,9 +119,8 @@ export class RetryScheduler {
     const keyHash = await readKeyHash(record.definition, this.deps.options.selector, token, read, requester)
     const isCurrent = this.stream.leases.get(segment) === lease && lease.suspect?.token === token
     const isErased = token <= lease.sentBeforeErasureToken
-    const { room } = this
-    if (keyHash === undefined || !isCurrent || isErased || room <= -STALLS_MAX) return false
-    const schedule = this.#scheduleOf(next, room <= 0)
+    if (keyHash === undefined || !isCurrent || isErased || this.room <= -STALLS_MAX) return false
+    const schedule = this.#scheduleOf(next)
     this.stream.progress.reportParked(lease, {
       ...{ token, type, id, segment, attempts, keyHash, ...schedule },
       error: retainedText(error, PARKED_ERROR_BYTES_MAX),
@@ -136,7 +137,7 @@ export class RetryScheduler {
     const event = this.queue.get(token)
     if (event?.keyHash === undefined) return { kind: 'failed', error }
     if (next !== undefined)
-      return { kind: 'failed', error, attempts: attempts + 1, ...this.#scheduleOf(next, this.room < 0) }
+      return { kind: 'failed', error, attempts: attempts + 1, ...this.#scheduleOf(next) }
     // The event may be innocent, so this attempt does not count. It may also have crashed its client, so others get their turn first.
     const retryAtMs = this.#clock.now() + sampleIntervalMs(this.deps.options)
     return { kind: 'failed', error, attempts, retryAtMs, stopsSegment: event.stopsSegment }
@@ -146,10 +147,10 @@ export class RetryScheduler {
     this.#nextCheck.stop()
   }
 
-  #scheduleOf({ afterMs, stopsSegment }: NextAttempt, isFull: boolean) {
+  #scheduleOf({ afterMs, stopsSegment }: NextAttempt) {
     return {
       ...(afterMs !== undefined && { retryAtMs: this.#clock.now() + Math.min(afterMs, DELAY_MS_MAX) }),
-      ...((stopsSegment || isFull) && { stopsSegment: true })
+      ...(stopsSegment && { stopsSegment })
     }
   }
 

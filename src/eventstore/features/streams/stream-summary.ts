@@ -28,7 +28,7 @@ export interface ParkedEvent extends EventLabel {
   readonly retryAtMs?: number | undefined
   /** The hash of its sequence key. Set if the later events of that key wait behind it. */
   readonly keyHash?: number | undefined
-  /** Whether all later events of its segment wait for it, because its client asks for that, or because no more can be parked. */
+  /** Whether all later events of its segment wait for it, and not only those of its sequence key. */
   readonly stopsSegment?: boolean | undefined
 }
 

@@ -84,7 +84,10 @@ export class ParkingClient {
         }
         failing.add(segment)
         skipped.add(token)
-        client.fail(segment, token)
+        // Every other event gets a time for its retry, instead of an operator.
+        const next = token % 2 === 0 ? { afterMs: 300, stopsSegment: false } : undefined
+        client.fail(segment, token, 'boom', next)
+        if (next !== undefined) continue
         // An order with the wrong token must be refused.
         world.spawn(skip(segment, token + 3).then(() => skip(segment, token)))
       }
