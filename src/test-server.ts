@@ -132,7 +132,9 @@ export async function startServer<S extends Schema = Schema>(
     },
     async stop() {
       stopping.abort()
-      const [failure] = await kernel.stop()
+      // The node's timers do not keep the process alive, and one of them may be all that ends the wait for a handler.
+      const keepAlive = setInterval(() => {}, 1000)
+      const [failure] = await kernel.stop().finally(() => clearInterval(keepAlive))
       await removeDirectory()
       if (failure !== undefined) throw failure
     }

@@ -65,11 +65,12 @@ function problemOf(store: ContextStore, record: StreamRecord): Problem | undefin
     first !== undefined &&
     (stopping !== undefined || isFull || stuck === undefined)
   ) {
-    const others = stopping ? 'All later events of its segment' : 'The later events of its sequence key'
+    const others = stopping ? 'All later events of its segment' : 'The later events of its entity'
     const limit = `The stream has reached its limit of ${parked.length} parked events, and stops until it has fewer`
     const meaning = `${describeFailure(first)}. ${isFull ? limit : `${others} wait for it`}`
-    const retry = 'Fix the cause in the application, and then retry the event, or discard it'
-    return { ...problem('streamFailing', 'is in error', meaning, retry), quote: first.error }
+    const remedy =
+      'Fix the cause. Failed events are retried automatically, and you can also retry or discard them now'
+    return { ...problem('streamFailing', 'is in error', '', remedy), meaning, quote: first.error }
   }
   if (stuck !== undefined)
     return problem('streamFailing', failing === undefined ? 'is stalled' : 'is in error', cause, remedy)

@@ -333,14 +333,15 @@ export class OpenStreamCall implements StreamListener {
         ...explicitOptions,
         ...(addsTypes && { filter: false })
       })
-    if (keepsOrder) await streams.keepOrder(streamId)
     if (addsTypes && initializationProperties)
       await streams.addTypes(streamId, initializationProperties.filter)
+    if (keepsOrder) await streams.keepOrder(streamId)
     if (this.#isClosed) return
     this.#consumer = streams.deliveries.join(streamId, clientId, {
       ...client,
       storeId,
       filter: initializationProperties?.filter,
+      addsTypes,
       send: signals => (Buffer.isBuffer(signals) ? this.call.write(signals) : writeBatch(this.call, signals)),
       hasCapacityFor: bytes => this.#memory.hasCapacityFor(bytes),
       batchSent: () => this.#memory.batchSent(),

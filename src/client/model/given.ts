@@ -49,7 +49,10 @@ export interface When {
 export function given(...history: readonly Occurrence[]): Given {
   const when = (subject: Act | RunnableProcess, ...occurrences: Occurrence[]) =>
     typeof subject === 'function'
-      ? whenDeciding(history.flat() as AnyEvent[], subject)
+      ? whenDeciding(
+          history.flat().filter(each => typeof each !== 'string'),
+          subject
+        )
       : whenRunning(history, subject, occurrences)
   return { when } as Given
 }

@@ -1,6 +1,6 @@
 /** Definitions of processes. A process is a subscription whose handlers are steps (ADR 77). */
 import { checkDuration, checkFunction, checkName, checkObject, invalid } from '../check.js'
-import { DEFAULT_RETRY, type RetryOptions, toRetryPolicy } from '../events/retry-policy.js'
+import { type RetryOptions, toRetryPolicy } from '../events/retry-policy.js'
 import { type OneOrMore, withHandler } from '../model/handlers.js'
 import type { State, States } from '../model/state.js'
 import type {
@@ -9,12 +9,14 @@ import type {
   RunnableProcess,
   SubscriptionOptions
 } from '../projections/definition.js'
-import type { Awaitable, DataReadBy, Duration, EventReader, StoredEvent } from '../types.js'
+import type { Awaitable, Criterion, DataReadBy, Duration, EventReader, StoredEvent } from '../types.js'
 import type { Actions } from './actions.js'
 import { type CommandRecord, type DeadlineRecord, recordTypesOf } from './records.js'
 import { applyDeadline, decide, dispatch, type Host, runEffect, type Step } from './steps.js'
 
 const EFFECT_ATTEMPTS = 10
+/** The name of the entity's state among those of a step. */
+const STATE = 'myelin.state'
 const TIMER_MS_MAX = 2 ** 31 - 1
 
 export interface ProcessOptions<Tag extends string, Value>
@@ -25,28 +27,32 @@ export interface ProcessOptions<Tag extends string, Value>
   readonly state?: ((id: string) => State<Value>) | undefined
 }
 
-export interface StepContext<Value> {
+export interface StepContext<Value, Values = unknown> {
   /** The entity's value of the tag. */
   readonly id: string
   /** Its present state, which includes the event and any later ones. */
   readonly state: Value
+  /** The values of the further states, if there are any. */
+  readonly states: Values
   readonly event: StoredEvent
   /** The name of the event's context. */
   readonly context: string
 }
 
-export interface EffectOptions<Data, Value> {
+export interface EffectOptions<Data, Value, Values = unknown> {
+  /** Returns further states to read, such as that of another entity. */
+  readonly states?: ((data: Data) => States<Values>) | undefined
   /** Does the work, and returns its result, usually an event. **It can run twice**, so pass `idempotencyKey` on. `attempt` counts from 1. */
   run(
     data: Data,
-    context: StepContext<Value> & {
+    context: StepContext<Value, Values> & {
       readonly idempotencyKey: string
       readonly attempt: number
       readonly signal: AbortSignal
     }
   ): Result
   /** Returns what to append instead, once `run` has thrown a `Rejection` or has used up its attempts. */
-  failed(data: Data, context: StepContext<Value> & { readonly error: unknown }): Result
+  failed(data: Data, context: StepContext<Value, Values> & { readonly error: unknown }): Result
   /** Its delays default to those of the process. */
   readonly retry?: RetryOptions | undefined
   /** How long an attempt may take before it counts as failed. Defaults to 30 seconds. */
@@ -70,12 +76,12 @@ export interface Process<Tag extends string, Value> extends RunnableProcess {
   on<Reader extends Tagged<Tag>, Values>(
     event: OneOrMore<Reader>,
     states: (data: DataReadBy<Reader>) => States<Values>,
-    handle: (data: DataReadBy<Reader>, context: StepContext<Value> & { readonly states: Values }) => Result
+    handle: (data: DataReadBy<Reader>, context: StepContext<Value, Values>) => Result
   ): Process<Tag, Value>
   /** Returns a definition in which an event requests a side effect. */
-  effect<Reader extends Tagged<Tag>>(
+  effect<Reader extends Tagged<Tag>, Values = unknown>(
     event: OneOrMore<Reader>,
-    options: EffectOptions<DataReadBy<Reader>, Value>
+    options: EffectOptions<DataReadBy<Reader>, Value, Values>
   ): Process<Tag, Value>
 }
 
@@ -90,7 +96,7 @@ export function defineProcess<Tag extends string, Value = undefined>(
   checkName('name', name)
   const { tag, state, retry } = checkObject('options', options, ['tag', 'state', 'from', 'segments', 'retry'])
   checkName('tag', tag)
-  if (state !== undefined) checkFunction('state', state)
+  if (state !== undefined) checkState(name, tag, checkFunction('state', state) as (id: string) => State)
   toRetryPolicy(retry)
   const types = recordTypesOf(name)
   const onRecord = <Data extends { readonly id: string }>(
@@ -116,6 +122,16 @@ export function isProcess(definition: unknown): definition is RunnableProcess {
   return Object(definition).effects !== undefined
 }
 
+/** A definition with another tag would take the id for that of another entity. A function of the application's own may translate it. */
+function checkState(name: string, tag: string, state: (id: string) => State): void {
+  const [criterion] = 'on' in state ? (state('').criteria as readonly Criterion[]) : []
+  const [key = tag] = Object.keys(criterion?.tags ?? {})
+  if (key !== tag)
+    throw new TypeError(
+      `${name} has the tag ${tag}, but its state has ${key}. Read another entity with the option states`
+    )
+}
+
 function define(
   name: string,
   options: AnyOptions,
@@ -123,13 +139,6 @@ function define(
   effects: RunnableProcess['effects']
 ): unknown {
   const { tag, state, ...streamOptions } = options
-  const stateOf = ({ entity }: Step) => (state === undefined ? {} : { 'myelin.state': state(entity.id) })
-  const contextOf = ({ entity, event, context }: Step, values: Record<string, unknown>) => ({
-    id: entity.id,
-    state: values['myelin.state'],
-    event,
-    context
-  })
 
   function withStep(events: OneOrMore<Tagged<string>>, run: (step: Step, data: unknown) => Promise<void>) {
     const idsOf = (data: unknown, { type }: StoredEvent) => {
@@ -142,6 +151,16 @@ function define(
     return added
   }
 
+  /** Returns the states of a step, and a function that turns their values into what the application's function receives. */
+  function prepare(step: Step, named: object) {
+    const { entity, event, context } = step
+    const contextOf = (values: Record<string, unknown>) => {
+      const states = Object.fromEntries(Object.keys(named).map(key => [key, values[key]]))
+      return { id: entity.id, state: values[STATE], states, event, context }
+    }
+    return { states: { ...named, ...(state && { [STATE]: state(entity.id) }) }, contextOf }
+  }
+
   function on(
     events: OneOrMore<Tagged<string>>,
     ...functions: [Handler] | [(data: unknown) => object, Handler]
@@ -150,38 +169,30 @@ function define(
     checkFunction('states', statesOf)
     checkFunction('handle', handle)
     const added = withStep(events, (step, data) => {
-      const states = statesOf(data) as Record<string, State>
-      return decide(step, { ...states, ...stateOf(step) }, values => {
-        const named = Object.fromEntries(Object.keys(states).map(key => [key, values[key]]))
-        return handle(data, { ...contextOf(step, values), states: named })
-      })
+      const { states, contextOf } = prepare(step, statesOf(data))
+      return decide(step, states, values => handle(data, contextOf(values)))
     })
     return define(name, options, added, effects)
   }
 
-  function effect(events: OneOrMore<Tagged<string>>, effectOptions: EffectOptions<unknown, unknown>) {
-    const {
-      run,
-      failed,
-      retry,
-      timeout = '30s'
-    } = checkObject('options', effectOptions, ['run', 'failed', 'retry', 'timeout'])
-    checkFunction('run', run)
-    checkFunction('failed', failed)
+  function effect(events: OneOrMore<Tagged<string>>, given: EffectOptions<unknown, unknown, object>) {
+    checkObject('options', given, ['states', 'run', 'failed', 'retry', 'timeout'])
+    const { states: statesOf = () => ({}), run, failed, retry, timeout = '30s' } = given
+    for (const [option, value] of Object.entries({ states: statesOf, run, failed }))
+      checkFunction(option, value)
     const timeoutMs = Math.min(checkDuration('timeout', timeout), TIMER_MS_MAX)
     const policy = toRetryPolicy(retry, { ...toRetryPolicy(options.retry), attempts: EFFECT_ATTEMPTS })
-    const added = withStep(events, (step, data) =>
-      runEffect(step, stateOf(step), {
+    const added = withStep(events, (step, data) => {
+      const { states, contextOf } = prepare(step, statesOf(data))
+      return runEffect(step, states, {
         attempts: policy.attempts,
         timeoutMs,
-        run: (values, call) => run(data, { ...contextOf(step, values), ...call }) as Awaitable<Actions>,
-        failed: (values, error) => failed(data, { ...contextOf(step, values), error }) as Awaitable<Actions>
+        run: (values, call) => run(data, { ...contextOf(values), ...call }) as Awaitable<Actions>,
+        failed: (values, error) => failed(data, { ...contextOf(values), error }) as Awaitable<Actions>
       })
-    )
-    // The step itself gives up on the effect. If it cannot store the outcome, it is repeated.
-    const endless = { ...policy, attempts: DEFAULT_RETRY.attempts }
+    })
     const types = [...added.keys()].filter(type => !handlers.has(type))
-    return define(name, options, added, new Map([...effects, ...types.map(type => [type, endless] as const)]))
+    return define(name, options, added, new Map([...effects, ...types.map(type => [type, policy] as const)]))
   }
 
   return { name, options: { ...streamOptions, policy: { tag } }, handlers, effects, on, effect }

@@ -3,6 +3,7 @@
  * and the process's own stream then delivers them, so that it carries them out.
  */
 import { createHash } from 'node:crypto'
+import type { Events } from '../api.js'
 import { invalid } from '../check.js'
 import { checkJson, stringify } from '../json.js'
 import { type DefinedEvent, resolveEvent } from '../model/event.js'
@@ -11,7 +12,7 @@ import type { NewEvent, StoredEvent } from '../types.js'
 import { type Action, type Command, checkDefined, type Deadline } from './actions.js'
 
 const STEP_TAG = 'myelin.step'
-/** The metadata entry in which the event of a deadline names the record that has set it. */
+/** The metadata entry in which the event of a deadline has the position of the record that has set it. */
 export const SET_BY = 'myelin.deadline'
 /** The server's limit on the key of a scheduled event. */
 const KEY_LENGTH_MAX = 250
@@ -69,23 +70,26 @@ export function isTaken(stepId: string): State<boolean> {
   return { criteria: [{ tags: { [STEP_TAG]: stepId } }], initial: false, evolve: () => true }
 }
 
-/** Returns whether a later record has replaced or cancelled the deadline of a record, and whether its event of this type was appended. */
-export function deadlineState({ process, tag, id }: Entity, recordId: string, type?: string) {
+/**
+ * Reads on from the record of a deadline, and returns whether a later one has replaced or cancelled it. With a `type`, also returns true if
+ * the deadline's event has been appended. Returns false if the record is not at that position, as in a copy with other positions.
+ */
+export async function isDeadlineOver(
+  events: Pick<Events, 'source'>,
+  { process, tag, id }: Entity,
+  { position, deadlineId, type }: { position: number; deadlineId: string; type?: string | undefined }
+): Promise<boolean> {
   const { deadlineSet, deadlineCancelled } = recordTypesOf(process)
-  const eventId = deadlineIdOf(recordId)
-  const state: State<{ key?: string | undefined; isSuperseded: boolean; isPublished: boolean }> = {
-    criteria: [
-      { types: [deadlineSet, deadlineCancelled, ...(type === undefined ? [] : [type])], tags: { [tag]: id } }
-    ],
-    initial: { isSuperseded: false, isPublished: false },
-    evolve(value, event) {
-      if (event.type === type) return event.id === eventId ? { ...value, isPublished: true } : value
-      const { key } = Object(event.data) as Partial<DeadlineRecord>
-      if (event.id === recordId) return { ...value, key }
-      return key !== undefined && key === value.key ? { ...value, isSuperseded: true } : value
-    }
+  const types = [deadlineSet, deadlineCancelled, ...(type === undefined ? [] : [type])]
+  let key: string | undefined
+  for await (const event of events.source([{ types, tags: { [tag]: id } }], { from: position })) {
+    const record = Object(event.data) as Partial<DeadlineRecord>
+    if (key !== undefined) {
+      if (event.type === type ? event.id === deadlineId : record.key === key) return true
+    } else if (deadlineIdOf(event.id) === deadlineId) key = record.key
+    else return false
   }
-  return state
+  return false
 }
 
 /**

@@ -3,12 +3,13 @@
 import type { TaggedEvent } from '../../wire/generated/dcb.js'
 import type { Decider, ScheduleOptions } from '../api.js'
 import { checkDuration } from '../check.js'
+import { encodeCriteria, matches } from '../events/criteria.js'
 import { delayAfter } from '../events/retry-policy.js'
 import { fromSequenced } from '../events/stored-events.js'
 import { checkComplete } from '../model/handlers.js'
 import { resolveOptions } from '../options.js'
 import type { RunnableProcess } from '../projections/definition.js'
-import type { Duration, Message, NewEvent, StoredEvent } from '../types.js'
+import type { Criteria, Duration, Message, NewEvent, StoredEvent } from '../types.js'
 import { recordTypesOf } from './records.js'
 import { EffectFailure, type Host } from './steps.js'
 
@@ -46,9 +47,14 @@ export class Simulation {
     }
     const cancelSchedule = async (which: object) =>
       void this.#schedules.delete((which as { key: string }).key)
+    async function* source(criteria: Criteria, { from = 0 }) {
+      const encoded = encodeCriteria(criteria)
+      for (const [i, { event, tag }] of log.slice(from).entries())
+        if (matches(encoded, event!.name, tag)) yield fromSequenced({ sequence: from + i, event })
+    }
     const { clock } = resolveOptions({})
     this.#host = {
-      events: { ...decider, schedule, cancelSchedule },
+      events: { ...decider, source: source as never, schedule, cancelSchedule },
       commands: { dispatch: async command => this.commands.push(command) as never },
       clock: { now: () => this.#nowMs, after: (delayMs, task) => clock.after(delayMs, task) }
     }
@@ -91,7 +97,7 @@ export class Simulation {
     return this.#deliveries.filter(each => this.#deliveries.find(({ key }) => key === each.key) === each)
   }
 
-  /** A failed attempt of an effect is part of the story. Any other error is a bug, and fails the test. */
+  /** A failed attempt of an effect is part of the story, unless it looks like a bug. Any other error fails the test. */
   async #deliver(delivery: Delivery): Promise<void> {
     const { event } = delivery
     const { event: reader, handle } = this.process.handlers.get(event.type)!
@@ -100,7 +106,9 @@ export class Simulation {
       await handle(await reader.parse(event), context)
       this.#deliveries.splice(this.#deliveries.indexOf(delivery), 1)
     } catch (error) {
-      if (!(error instanceof EffectFailure)) throw error
+      const { cause } = Object(error)
+      if (!(error instanceof EffectFailure) || ['TypeError', 'ReferenceError'].includes(cause?.name))
+        throw error
       event.attempts = (event.attempts ?? 0) + 1
       delivery.dueMs = this.#nowMs + delayAfter(event.attempts, this.process.effects.get(event.type)!)!
     }

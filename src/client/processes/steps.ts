@@ -1,7 +1,8 @@
 /** What a process does about one event. The runner and `given` both call it, each with its own `Host`. */
 import type { Commands, Decider, Events } from '../api.js'
+import { isTransient } from '../calls/retry.js'
 import { abortable, onAbort } from '../calls/waiting.js'
-import { Rejection, reasonOf } from '../errors.js'
+import { ConflictError, Rejection, reasonOf, UnavailableError } from '../errors.js'
 import { failedAttemptsOf } from '../events/subscription.js'
 import type { State } from '../model/state.js'
 import type { Awaitable, Clock, NewEvent, StoredEvent } from '../types.js'
@@ -10,8 +11,8 @@ import {
   type CommandRecord,
   type DeadlineRecord,
   deadlineIdOf,
-  deadlineState,
   type Entity,
+  isDeadlineOver,
   isTaken,
   SET_BY,
   scheduleKeyOf,
@@ -19,8 +20,11 @@ import {
   toEvents
 } from './records.js'
 
+/** The name of a state of each step. It cannot clash with those of an application. */
+const IS_TAKEN = 'myelin.isTaken'
+
 export interface Host {
-  readonly events: Decider & Pick<Events, 'schedule' | 'cancelSchedule'>
+  readonly events: Decider & Pick<Events, 'source' | 'schedule' | 'cancelSchedule'>
   readonly commands: Pick<Commands, 'dispatch'>
   readonly clock: Pick<Clock, 'now' | 'after'>
 }
@@ -48,8 +52,18 @@ export interface Effect {
   failed(values: Values, error: unknown): Awaitable<Actions>
 }
 
-/** An attempt of an effect has failed, and is not the last one. */
+/** An attempt of an effect or a command has failed, and is not the last one. */
 export class EffectFailure extends Error {}
+
+/** An effect has run, but its outcome cannot be stored. Running it again would repeat the work in vain, so its event is parked. */
+class OutcomeFailure extends Error {
+  override readonly name = 'OutcomeFailure'
+}
+
+/** Returns whether a call to the server has failed for a reason that passes. */
+export function isOutage(error: unknown): boolean {
+  return isTransient(error) || error instanceof UnavailableError || error instanceof ConflictError
+}
 
 /** Stores what a handler decides from the present states, at most once for the event. */
 export async function decide(
@@ -57,30 +71,38 @@ export async function decide(
   states: NamedStates,
   handle: (values: Values) => Awaitable<Actions>
 ): Promise<void> {
-  await step.host.events.decide({ ...states, ...guardsOf(step) }, async values => {
-    const actions = isObsolete(values) ? [] : listOf(await handle(values))
+  if (await isStaleDeadline(step)) return
+  await step.host.events.decide({ ...states, ...guardOf(step) }, async values => {
+    const actions = values[IS_TAKEN] ? [] : listOf(await handle(values))
     return actions.length === 0 ? [] : eventsOf(step, actions)
   })
 }
 
 /** Runs an effect unless its outcome is stored, and stores that. Throws if it is to be tried again. */
 export async function runEffect(step: Step, states: NamedStates, effect: Effect): Promise<void> {
-  const values = await step.host.events.load({ ...states, ...guardsOf(step) })
-  if (isObsolete(values)) return
+  const values = await step.host.events.load({ ...states, ...guardOf(step) })
+  if (values[IS_TAKEN] || (await isStaleDeadline(step))) return
   const idempotencyKey = stepIdOf(step.entity, step.event)
   const attempt = failedAttemptsOf(step.event) + 1
-  let actions: Actions
+  let outcome: () => Awaitable<Actions>
   try {
-    actions = await withTimeout(step, effect.timeoutMs, signal =>
+    const result = await withTimeout(step, effect.timeoutMs, signal =>
       effect.run(values, { idempotencyKey, attempt, signal })
     )
+    outcome = () => result
   } catch (error) {
     const isFinal = error instanceof Rejection || (attempt >= effect.attempts && !step.signal.aborted)
     if (!isFinal)
       throw new EffectFailure(`Attempt ${attempt} of the effect failed: ${reasonOf(error)}`, { cause: error })
-    actions = await effect.failed(values, error)
+    outcome = () => effect.failed(values, error)
   }
-  await finish(step, await eventsOf(step, listOf(actions)))
+  try {
+    await finish(step, await eventsOf(step, listOf(await outcome())))
+  } catch (cause) {
+    if (isOutage(cause)) throw cause
+    const message = `The effect has run, but its outcome cannot be stored. Fix that, and then retry the event. ${reasonOf(cause)}`
+    throw new OutcomeFailure(message, { cause })
+  }
 }
 
 /** Dispatches the command of a record unless it has been answered. */
@@ -89,12 +111,13 @@ export async function dispatch(
   { message, routingKey, ifRejected }: CommandRecord
 ): Promise<void> {
   const { host, entity, event } = step
-  if (isObsolete(await host.events.load(guardsOf(step)))) return
+  if ((await host.events.load(guardOf(step)))[IS_TAKEN]) return
   const outcome: NewEvent[] = []
   try {
     await host.commands.dispatch({ ...message, id: stepIdOf(entity, event) }, { routingKey })
-  } catch (error) {
-    if (!(error instanceof Rejection && ifRejected !== undefined)) throw error
+  } catch (cause) {
+    if (!(cause instanceof Rejection && ifRejected !== undefined))
+      throw new EffectFailure(`The command ${message.type} failed: ${reasonOf(cause)}`, { cause })
     outcome.push(ifRejected)
   }
   await finish(step, [...(await eventsOf(step, [])), ...outcome])
@@ -105,29 +128,30 @@ export async function applyDeadline(
   { host, entity, event: record }: Step,
   { key, event, due, decidedAtMs }: DeadlineRecord
 ): Promise<void> {
-  const { state } = await host.events.load({ state: deadlineState(entity, record.id, event?.type) })
-  if (state.isSuperseded || state.isPublished) return
+  const { position } = record
+  const deadlineId = deadlineIdOf(record.id)
+  if (await isDeadlineOver(host.events, entity, { position, deadlineId, type: event?.type })) return
   const schedule = { key: scheduleKeyOf(entity, key) }
   if (event === undefined || due === undefined) return host.events.cancelSchedule(schedule)
   // A duration is passed on as one, because the server's clock may have been advanced by a test.
   const elapsedMs = Math.max(0, host.clock.now() - decidedAtMs)
   const time = 'atMs' in due ? { at: due.atMs } : { after: Math.max(0, Math.round(due.afterMs - elapsedMs)) }
-  const metadata = { ...event.metadata, [SET_BY]: record.id }
-  await host.events.schedule({ ...event, id: deadlineIdOf(record.id), metadata }, { ...schedule, ...time })
+  const metadata = { ...event.metadata, [SET_BY]: String(position) }
+  await host.events.schedule({ ...event, id: deadlineId, metadata }, { ...schedule, ...time })
 }
 
-/** Returns the states that tell whether there is nothing to do. Their names cannot clash with those of an application. */
-function guardsOf({ entity, event }: Step): NamedStates {
-  const setBy = event.metadata[SET_BY]
-  return {
-    'myelin.isTaken': isTaken(stepIdOf(entity, event)),
-    ...(typeof setBy === 'string' && { 'myelin.deadline': deadlineState(entity, setBy) })
-  }
+function guardOf({ entity, event }: Step): NamedStates {
+  return { [IS_TAKEN]: isTaken(stepIdOf(entity, event)) }
 }
 
 /** The event of a deadline may have been appended before its cancellation reached the server. */
-function isObsolete(values: Values): boolean {
-  return values['myelin.isTaken'] === true || Object(values['myelin.deadline']).isSuperseded === true
+async function isStaleDeadline({ host, entity, event }: Step): Promise<boolean> {
+  const position = Number(event.metadata[SET_BY])
+  return (
+    Number.isSafeInteger(position) &&
+    position >= 0 &&
+    isDeadlineOver(host.events, entity, { position, deadlineId: event.id })
+  )
 }
 
 /** Stores the outcome of something that has happened, whatever the states say by now. */

@@ -56,6 +56,14 @@ export function addBatch<Event extends LinkedEvent>(
   return due
 }
 
+/** Returns the positions of the skipped events that precede one of these in its sequence key. */
+export function overtakenBy({ skipped }: Checkpoint, events: readonly LinkedEvent[]): number[] {
+  const latest = new Map(events.map(({ link, position }) => [link.hash, position]))
+  return Object.keys(skipped)
+    .map(Number)
+    .filter(position => position < (latest.get(skipped[position]!) ?? 0))
+}
+
 /** Moves the segments past events that are not theirs, and forgets discarded events. Returns false if acknowledged events are missing. */
 export function addProgress(checkpoint: Checkpoint, progress: GetProgressResponse, history: string): boolean {
   const segments = progress.segments.length

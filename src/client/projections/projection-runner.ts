@@ -5,7 +5,14 @@ import { hasCode, MyelinError, reasonOf } from '../errors.js'
 import { blame, causesOf } from '../events/blame.js'
 import { encodePolicy, StoppedAfter } from '../events/subscription.js'
 import type { StoredEvent } from '../types.js'
-import { addBatch, addProgress, type Checkpoint, type LinkedEvent, startOf } from './checkpoint.js'
+import {
+  addBatch,
+  addProgress,
+  type Checkpoint,
+  type LinkedEvent,
+  overtakenBy,
+  startOf
+} from './checkpoint.js'
 import type { Status } from './runner.js'
 import { TransactionEndedError } from './store.js'
 import { SubscriptionRunner, statusOf } from './subscription-runner.js'
@@ -134,7 +141,9 @@ export class ProjectionRunner extends SubscriptionRunner {
     let events = batch
     const add = (checkpoint: Checkpoint) =>
       addBatch(checkpoint, events as (StoredEvent & LinkedEvent)[], history) ?? this.#rewind()
-    const due: StoredEvent[] = add(this.#own(this.#parse(await store.read(this.#key))))
+    const before = this.#own(this.#parse(await store.read(this.#key)))
+    const due: StoredEvent[] = add(before)
+    await this.#checkSkipped(overtakenBy(before, due as (StoredEvent & LinkedEvent)[]), signal)
     const fence = (checkpoint: Checkpoint) => {
       const stillDue = add(checkpoint)
       if (stillDue.length !== due.length || stillDue.some((event, i) => event !== due[i]))
@@ -170,6 +179,13 @@ export class ProjectionRunner extends SubscriptionRunner {
       throw new Error(message, { cause: error })
     }
     if (events.length < batch.length) throw new StoppedAfter(events.at(-1)!.position)
+  }
+
+  /** A retry moves no marker. So if the database has lost one, that shows only in a skipped event that the server no longer has. */
+  async #checkSkipped(positions: readonly number[], signal: AbortSignal): Promise<void> {
+    if (positions.length === 0) return
+    const known = new Set((await this.progress(signal)).skipped.map(({ token }) => token))
+    if (!positions.every(position => known.has(position))) this.#rewind()
   }
 
   #check(transaction: unknown): void {

@@ -9,8 +9,6 @@ import { EventFailure, Runner, type Status } from './runner.js'
 
 /** Small, because side effects are slow, so that little is gained by fetching events far ahead. */
 const BATCH_SIZE = 10
-/** The type of an event that was deleted while it waited for a retry. */
-const DELETED_TYPE = 'empty'
 /** A projection's failures burden nobody else, and its readers are waiting. */
 const PROJECTION_RETRY: RetryPolicy = { ...DEFAULT_RETRY, maxDelayMs: 60_000 }
 
@@ -31,9 +29,9 @@ export class SubscriptionRunner extends Runner {
   /** The stream has the types of all releases, so an event without a handler is work for another one. */
   #handleKnown(event: StoredEvent, signal: AbortSignal): Promise<void> {
     const { name, handlers } = this.definition
-    if (handlers.has(event.type) || event.type === DELETED_TYPE) return this.handle(event, signal)
+    if (handlers.has(event.type)) return this.handle(event, signal)
     throw new NewerVersionError(
-      `${name} has no handler for ${event.type} at position ${event.position}, unlike another release. Update the application. To ignore the type, give it an empty handler`
+      `${name} has no handler for ${event.type} at position ${event.position}, unlike another release. Update the application. If the handler is gone for good, run "myelin streams remove-type ${name} --type ${event.type} -c ${this.context}"`
     )
   }
 
@@ -73,7 +71,7 @@ export class SubscriptionRunner extends Runner {
     return this.definition.options.retry !== undefined
   }
 
-  protected retryPolicyOf(_event: StoredEvent): RetryPolicy {
+  protected retryPolicyOf(_failure: Failure): RetryPolicy {
     const { retry, store } = this.definition.options
     return toRetryPolicy(retry, store && PROJECTION_RETRY)
   }
@@ -81,7 +79,7 @@ export class SubscriptionRunner extends Runner {
   /** Without a policy, nothing says which events are independent. Parking is the user's decision to go on regardless. */
   #nextAttempt(failure: Failure): NextAttempt {
     const isParked = this.#schedulesRetries && this.#isParked(failure)
-    const afterMs = isParked ? undefined : delayAfter(failure.attempts, this.retryPolicyOf(failure.event))
+    const afterMs = isParked ? undefined : delayAfter(failure.attempts, this.retryPolicyOf(failure))
     return { afterMs, stopsSegment: afterMs !== undefined && this.definition.options.policy === undefined }
   }
 

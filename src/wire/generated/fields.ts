@@ -238,7 +238,7 @@ export const messageFields = {
   'myelin.Seek': '1 segment varint32, 2 token varint64',
   'myelin.EventLink': '1 idle_from varint64, 2 hash varint64, 3 segments varint32, 4 is_skipped varint32',
   'myelin.SkipEventRequest': '1 stream_id string, 2 segment varint32, 3 token varint64',
-  'myelin.ChangeStreamRequest': '1 stream_id string, 2 retry varint64, 3 discard varint64, 4 paused varint32, 5 split myelin.SplitStream, 6 owner string',
+  'myelin.ChangeStreamRequest': '1 stream_id string, 2 retry varint64, 3 discard varint64, 4 paused varint32, 5 split myelin.SplitStream, 6 owner string, 7 remove_type string',
   'myelin.SplitStream': '1 segments varint32, 2 policy string repeated',
   'myelin.StreamControlResponse': '',
   'myelin.Suspect': '1 token varint64, 2 type string, 3 id string, 4 is_isolated varint32, 5 attempts varint32',

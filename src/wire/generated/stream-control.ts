@@ -85,6 +85,9 @@ export interface ChangeStreamRequest {
     | //
     /** The identity of the new owner, such as `application/shop`. The clients of anyone else are disconnected. */
     { $case: "owner"; value: string }
+    | //
+    /** Takes an event type off the stream's list. A client with `adds_types` that has it adds it again when it connects. */
+    { $case: "removeType"; value: string }
     | undefined;
 }
 
@@ -736,6 +739,9 @@ export const ChangeStreamRequest: MessageFns<ChangeStreamRequest> = {
       case "owner":
         writer.uint32(50).string(message.change.value);
         break;
+      case "removeType":
+        writer.uint32(58).string(message.change.value);
+        break;
     }
     return writer;
   },
@@ -799,6 +805,14 @@ export const ChangeStreamRequest: MessageFns<ChangeStreamRequest> = {
             }
 
             message.change = { $case: "owner", value: reader.string() };
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.change = { $case: "removeType", value: reader.string() };
             continue;
           }
         }

@@ -91,6 +91,31 @@ t.test('a handler can read further states, issue commands, and serve each entity
     .thenDispatches({ type: 'Notify', data: 's 1' }, { type: 'Notify', data: 't 1' })
 })
 
+t.test('an event that copies the metadata of a deadline is not taken for it', async () => {
+  const process = defineProcess('monthly', { tag: 'appointment' })
+    .on(ReminderDue, (data, { event }) => [
+      { ...ChargeRequested(data), metadata: event.metadata },
+      deadline(ReminderDue(data), { after: '30d' })
+    ])
+    .effect(ChargeRequested, { run: data => Captured(data), failed() {} })
+  await given(ReminderDue(a))
+    .when(process, '30d')
+    .thenAppends(ReminderDue(a), ChargeRequested(a), Captured(a))
+})
+
+t.test('an effect can read another entity, which the state of the process cannot be', async t => {
+  const waiting = defineState('waiting', { tag: 'slot', initial: 0 }).on(Waitlisted, count => count + 1)
+  t.throws(() => defineProcess('p', { tag: 'appointment', state: waiting }), /its state has slot/)
+  const process = defineProcess('p', { tag: 'appointment' }).effect(Booked, {
+    states: ({ slot }) => ({ count: waiting(slot) }),
+    run: (_, { states }) => command({ type: 'Notify', data: states.count + 1 }),
+    failed() {}
+  })
+  await given(Waitlisted({ slot: 's', patient: 'x' }))
+    .when(process, Booked(booking))
+    .thenDispatches({ type: 'Notify', data: 2 })
+})
+
 t.test('mistakes are explained', async t => {
   const empty = () => defineProcess('p', { tag: 'appointment' })
   const run = (handle: () => unknown) =>
@@ -123,6 +148,8 @@ t.test('mistakes are explained', async t => {
     personal: { appointment: ['email'] }
   })
   t.throws(() => deadline(Mailed({ ...a, email: 'a@example.com' }), { after: 1 }), /has personal fields/)
+  const buggy = empty().effect(Booked, { run: () => Object(undefined).missing(), failed() {} })
+  await t.rejects(given().when(buggy, Booked(booking)).thenAppends(), /is not a function/)
   await t.rejects(given().when(empty()).thenAppends(), /has no handler/)
   t.throws(() => defineProcess('p', { tag: 'appointment', retry: { maxDelay: '8d' } }), /retry.maxDelay/)
   t.throws(() => empty().effect(Booked, { run() {} } as never), /failed must be a function/)

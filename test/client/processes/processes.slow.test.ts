@@ -12,7 +12,8 @@ import {
 import { testServer } from '../../support/test-server.js'
 import { until } from '../../support/until.js'
 import { needsSqlite, openSqlite } from '../projections/databases.js'
-import { applied } from '../projections/fixture.js'
+import { applied, execute } from '../projections/fixture.js'
+import { BACK_UP, RESTORE } from '../projections/store-contract.js'
 import { collect, gate } from '../support/helpers.js'
 import * as clinic from './clinic-model.js'
 
@@ -245,12 +246,51 @@ t.test(
     await server.clock.advance('1m')
     await running.reached((await events.append([Booked(bookingOf('c'))])).marker)
     t.same(await applied(db), [0, 2, 4])
+    await execute(db, ...BACK_UP)
     isBroken = false
     await server.clock.advance('1m')
     await running.reached()
     t.same(await applied(db), [0, 2, 4, 1, 3])
+
+    await execute(db, ...RESTORE)
+    await running.reached((await events.append([Booked(bookingOf('b'))])).marker)
+    t.same(await applied(db), [0, 2, 4, 1, 3, 5], 'also if the database loses the retries')
   }
 )
+
+t.test('after a rollback, an operator removes the type that the newer release has added', async t => {
+  const { server, events, connect, errors } = await open(t)
+  const handled: string[] = []
+  const define = () =>
+    defineSubscription('mail', BY_APPOINTMENT).on(Booked, ({ appointment }) => handled.push(appointment))
+  const next = await connect().events.start(define().on(Cancelled, () => Promise.reject(new Error('Bug'))))
+  await events.append([Cancelled(bookingOf('a')), Booked(bookingOf('a'))])
+  await server.clock.advance(0)
+  await next.stop()
+  const old = await events.start(define())
+  await events.append([Cancelled(bookingOf('b')), Booked(bookingOf('b'))])
+  await until('it has named the remedy', () =>
+    errors.some(error => /streams remove-type mail --type Cancelled/.test(error))
+  )
+  await t.rejects(
+    server.run('streams', 'remove-type', 'mail', '--type', 'Other', '--yes'),
+    /Nothing was changed/
+  )
+  await server.run('streams', 'remove-type', 'mail', '--type', 'Cancelled', '--yes')
+  await old.reached()
+  t.same(handled.sort(), ['a', 'b'])
+})
+
+t.test('an effect whose result cannot be stored is parked instead of being repeated', async t => {
+  const { server, events } = await open(t)
+  let runs = 0
+  const run = () => Captured({ appointment: ++runs as never })
+  await events.start(defineProcess('payments', { tag: 'appointment' }).effect(Booked, { run, failed() {} }))
+  await events.append([Booked(bookingOf('a'))])
+  await server.clock.advance('1d')
+  t.equal(runs, 1)
+  t.match(await server.run('streams', 'list', 'payments'), /by hand .*its outcome cannot be stored/)
+})
 
 t.test('a shutdown waits for a running effect, and stores its result', async t => {
   const { events, connect, typesOf } = await open(t)

@@ -64,7 +64,7 @@ t.test('an event waits for its time, its key waits behind it, and other keys go 
   ])
   t.match(
     await findings(fixture),
-    /^streamFailing: .* Event 3 .* has failed once. The later events of its sequence key/
+    /^streamFailing: Event 3 .* has failed once. The later events of its entity/
   )
 
   await fixture.pass(HOUR_MS - 100)
@@ -168,6 +168,16 @@ t.test('at the limit, the stream stops, and goes on when there is room', async t
   )
   await fixture.pass(1000)
   t.same(await drain(client), [15, 25])
+})
+
+t.test('an event that keeps failing does not starve the retries of others', async t => {
+  const { fixture, client } = await open()
+  await fail(client, 3, 1000)
+  await fail(client, 4, 1000)
+  await drain(client)
+  await fixture.pass(2000)
+  t.same(client.tokens, [3])
+  t.same(await fail(client, 3, -1e15), [4])
 })
 
 t.test('until all nodes are upgraded, a failed event stays with its client', async t => {

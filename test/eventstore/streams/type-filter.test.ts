@@ -1,5 +1,6 @@
 import t from 'tap'
 import { typesOf, unionOf } from '../../../src/eventstore/features/streams/type-filter.js'
+import { streamProperties } from '../../support/stream-client.js'
 import { StreamFixture } from './stream-fixture.js'
 
 t.test('only a plain list of types is recognized', async t => {
@@ -24,6 +25,30 @@ t.test('a list of types needs no search plugin, unlike any other filter', async 
   await fixture.append(3)
   t.same((await fixture.connect()).tokens, [])
   await t.rejects(StreamFixture.open({ filter: 'token > 1' }), /require the "search" plugin/)
+})
+
+t.test('a client that would acknowledge an added type without handling it gets no segment', async t => {
+  const initializationProperties = streamProperties({ filter: 'payloadType in ["A"]' })
+  const fixture = await StreamFixture.open(initializationProperties)
+  const old = await fixture.connect({ open: { initializationProperties } })
+  const added = streamProperties({ filter: 'payloadType in ["A", "B"]' })
+  const next = await fixture.connect({
+    open: { initializationProperties: added, addsTypes: true, keepsOrder: true }
+  })
+  old.releaseClosed()
+  next.call.halfClose()
+  await fixture.pass(1000)
+  t.equal(old.segments.size, 0)
+})
+
+t.test('a client that is refused does not change the stream', async t => {
+  const fixture = await StreamFixture.open()
+  const initializationProperties = streamProperties({ filter: 'payloadType in ["A"]' })
+  const { call } = await fixture.connect({
+    open: { initializationProperties, addsTypes: true, keepsOrder: true }
+  })
+  t.match(`${call.error}`, /Use another name/)
+  t.notOk(fixture.streams.records.get('s')!.definition.keepsOrder)
 })
 
 t.test('adding types is refused until all nodes are upgraded', async t => {

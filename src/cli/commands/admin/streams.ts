@@ -9,9 +9,21 @@ import { lagOf, streamDetails, streamTable } from './stream-tables.js'
 import { byName } from './table.js'
 
 const USAGE =
-  'expected "streams list [ID]", "streams reset ID --to POSITION", "streams resize ID --segments COUNT", "streams assign ID --owner APPLICATION", "streams skip|retry|discard ID [--event TOKEN]" or "streams pause|resume|delete ID"'
-const ACTIONS = ['list', 'skip', 'retry', 'discard', 'pause', 'resume', 'reset', 'resize', 'assign', 'delete']
-const DESTRUCTIVE_ACTIONS = ['skip', 'discard', 'reset', 'assign', 'delete']
+  'expected "streams list [ID]", "streams reset ID --to POSITION", "streams resize ID --segments COUNT", "streams assign ID --owner APPLICATION", "streams remove-type ID --type TYPE", "streams skip|retry|discard ID [--event TOKEN]" or "streams pause|resume|delete ID"'
+const ACTIONS = [
+  'list',
+  'skip',
+  'retry',
+  'discard',
+  'pause',
+  'resume',
+  'reset',
+  'resize',
+  'assign',
+  'remove-type',
+  'delete'
+]
+const DESTRUCTIVE_ACTIONS = ['skip', 'discard', 'reset', 'assign', 'remove-type', 'delete']
 const INT32_MAX = 2 ** 31 - 1
 
 /** The actions that each option applies to. */
@@ -20,6 +32,7 @@ const OPTION_ACTIONS = {
   segments: ['resize'],
   policy: ['resize'],
   owner: ['assign'],
+  type: ['remove-type'],
   event: ['skip', 'retry', 'discard']
 }
 
@@ -31,7 +44,7 @@ export const streams: AdminCommand = {
   summary:
     'list persistent streams and their progress, or unblock, pause, reset, resize, assign or delete one',
   description:
-    '"streams list ID" shows the segments and parked events of one stream. "streams skip ID" parks the event at which it is stuck, and "streams retry ID" and "streams discard ID" deliver or forget parked events. "streams pause ID" stops its delivery and its findings until "streams resume ID". "streams reset ID --to POSITION" replays or skips events, "streams resize ID --segments COUNT" changes the number of segments, "streams assign ID --owner APPLICATION" hands a stream over, and "streams delete ID" deletes a stream with its positions. See docs/how-to/use-persistent-streams.md.',
+    '"streams list ID" shows the segments and parked events of one stream. "streams skip ID" parks the event at which it is stuck, and "streams retry ID" and "streams discard ID" deliver or forget parked events. "streams pause ID" stops its delivery and its findings until "streams resume ID". "streams reset ID --to POSITION" replays or skips events, "streams resize ID --segments COUNT" changes the number of segments, "streams assign ID --owner APPLICATION" hands a stream over, "streams remove-type ID --type TYPE" stops delivering events whose handler a TypeScript application has dropped, and "streams delete ID" deletes a stream with its positions. See docs/how-to/use-persistent-streams.md.',
   operands: {
     usage: '[action-and-id...]',
     description: `one of ${ACTIONS.join(', ')}, followed by the ID of a stream (default: list)`,
@@ -59,6 +72,7 @@ export const streams: AdminCommand = {
       flags: '--owner <name>',
       description: 'the application to assign the stream to, or an identity with a /, as an error names it'
     },
+    { flags: '--type <name>', description: 'the event type to remove' },
     GRPC_OPTION
   ],
   example: 'streams reset orders --to tail',
@@ -104,6 +118,7 @@ async function parseChange(action: string, args: ParsedArguments): Promise<Chang
   if (action === 'skip') return skip(args, args.integer('event'))
   if (action === 'retry' || action === 'discard') return changeParked(action, args, args.integer('event'))
   if (action === 'assign') return assign(args)
+  if (action === 'remove-type') return removeType(args)
   if (action === 'pause' || action === 'resume')
     return async (client, { streamId }) => {
       await control(client, streamId, { $case: 'paused', value: action === 'pause' })
@@ -193,14 +208,22 @@ function assign(args: ParsedArguments): Change {
       streamId,
       `Only ${owner} will be able to open ${streamId}, which keeps its positions${selection}.`
     )
-    await control(client, streamId, { $case: 'owner', value: owner }).catch((error: Error) => {
-      // A leader of release 0.5 skips the field that it does not know.
-      if (!error.message.includes('A change is required')) throw error
-      throw new Error(
-        'the leader of the context runs an older version. Nothing was changed. Upgrade all nodes'
-      )
-    })
+    await control(client, streamId, { $case: 'owner', value: owner })
     return `Assigned ${streamId} to ${owner}.`
+  }
+}
+
+function removeType(args: ParsedArguments): Change {
+  const type = args.text('type')
+  if (!type) throw new UsageError(USAGE)
+  return async (client, { streamId }) => {
+    await confirmName(
+      args,
+      streamId,
+      `${streamId} will pass over events of the type ${type}, even those that are waiting.`
+    )
+    await control(client, streamId, { $case: 'removeType', value: type })
+    return `Removed ${type} from ${streamId}. An instance that has a handler for it adds it again when it connects.`
   }
 }
 
@@ -225,5 +248,13 @@ async function control(
   streamId: string,
   change: ChangeStreamRequest['change']
 ): Promise<void> {
-  await responsesOf(client.call((await loadRpcs()).StreamControl.ChangeStream, [{ streamId, change }]))
+  await responsesOf(client.call((await loadRpcs()).StreamControl.ChangeStream, [{ streamId, change }])).catch(
+    (error: Error) => {
+      // A leader of release 0.5 skips the field that it does not know.
+      if (!error.message.includes('A change is required')) throw error
+      throw new Error(
+        'the leader of the context runs an older version. Nothing was changed. Upgrade all nodes'
+      )
+    }
+  )
 }

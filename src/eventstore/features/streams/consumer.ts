@@ -7,6 +7,7 @@ import { ERASED_TEXT, PARKED_ERROR_BYTES_MAX, retainedText } from './retained-te
 import type { RetryScheduler } from './retry-scheduler.js'
 import type { RetryOutcome } from './stream-record.js'
 import type { Suspect } from './stream-summary.js'
+import { lacksTypes } from './type-filter.js'
 
 /** The transport to one client of a persistent stream. */
 export interface ConsumerSink {
@@ -16,6 +17,8 @@ export interface ConsumerSink {
   readonly storeId?: string | undefined
   /** The filter that the client has asked for. */
   readonly filter?: string | undefined
+  /** Set if the client declines an event for which it has no handler. Release 0.5 acknowledges it. */
+  readonly addsTypes?: boolean | undefined
   /** The memory of the client's call. */
   readonly memory?: Reservation
   /** Sends one encoded `StreamSignal`, or a batch of them. Returns false to apply backpressure: further events must wait for `resume`. */
@@ -64,6 +67,8 @@ export class Consumer implements LeaseHolder {
   isDisconnected = false
   /** Set while the client gets segments only if all other clients have declined too. */
   declineTimer: Timer | undefined
+  /** Spares each reconciliation from parsing the filters again. */
+  #compared: { readonly filter: string; readonly handlesAll: boolean } | undefined
   readonly #expiredLeases = new Map<number, ExpiredLease>()
 
   constructor(
@@ -86,8 +91,15 @@ export class Consumer implements LeaseHolder {
     return this.sink.storeId
   }
 
-  get filter(): string | undefined {
-    return this.sink.filter
+  /** Returns whether the client has a handler for each type of a filter, as far as that is known. */
+  handlesAll(filter: string): boolean {
+    if (this.#compared?.filter !== filter)
+      this.#compared = { filter, handlesAll: !lacksTypes(this.sink.filter ?? '', filter) }
+    return this.#compared.handlesAll
+  }
+
+  get addsTypes(): boolean {
+    return this.sink.addsTypes === true
   }
 
   /** Starts a segment after a position. A second seek means that the first was meant for an earlier lease, so the segment starts over. */

@@ -210,6 +210,9 @@ export class EventFeed {
     const segment = hash < 0 ? lease.segment : hash % this.record.positions.length
     if (event === undefined || token !== lease.retry!.token)
       this.delivery.endRetry(lease, { kind: 'failed', error: DELETED_TEXT })
+    // The event has been deleted, or its type removed. A projection has to be told, because its store lists the event.
+    else if (hash === NO_SEGMENT && this.record.definition.keepsOrder && lease.committedToken === undefined)
+      this.delivery.endRetry(lease, { kind: 'handled' })
     else if (segment !== lease.segment)
       this.delivery.endRetry(lease, { kind: 'moved', segment, keyHash: hash })
     else if (lease.consumer.hasCapacityFor(event.length)) {

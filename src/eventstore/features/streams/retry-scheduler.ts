@@ -78,7 +78,9 @@ export class RetryScheduler {
       const { retryAtMs = 0 } = event
       const segment = queue.segmentOf(event)
       if (retryAtMs > nowMs) this.nextDueMs = Math.min(this.nextDueMs, retryAtMs)
-      else if (!due.has(segment) && this.#mayRetry(segment, event)) due.set(segment, event)
+      // The one that has been due longest goes first, or events that keep failing could starve the others.
+      else if (isDueEarlier(event, due.get(segment)) && this.#mayRetry(segment, event))
+        due.set(segment, event)
     }
     let room: number | undefined
     for (const lease of this.stream.leases.values()) {
@@ -149,7 +151,9 @@ export class RetryScheduler {
 
   #scheduleOf({ afterMs, stopsSegment }: NextAttempt) {
     return {
-      ...(afterMs !== undefined && { retryAtMs: this.#clock.now() + Math.min(afterMs, DELAY_MS_MAX) }),
+      ...(afterMs !== undefined && {
+        retryAtMs: this.#clock.now() + Math.min(Math.max(afterMs, 0), DELAY_MS_MAX)
+      }),
       ...(stopsSegment && { stopsSegment })
     }
   }
@@ -164,6 +168,10 @@ export class RetryScheduler {
     if (lease.awaitsSeek || token >= lease.nextToken) return false
     return lease.hasRead || lease.nextToken > this.deps.store.lastToken()
   }
+}
+
+function isDueEarlier({ retryAtMs = 0 }: ParkedEvent, other: ParkedEvent | undefined): boolean {
+  return other === undefined || retryAtMs < (other.retryAtMs ?? 0)
 }
 
 function retryOf({ token, attempts }: ParkedEvent): Lease['retry'] {

@@ -279,8 +279,11 @@ export class StreamDelivery {
   #eligibleFor({ definition }: StreamRecord): Consumer[] {
     const prefer = (consumers: Consumer[], isPreferred: (consumer: Consumer) => boolean) =>
       consumers.some(isPreferred) ? consumers.filter(isPreferred) : consumers
-    const willing = prefer(this.consumers, ({ declineTimer }) => declineTimer === undefined)
-    return definition.keepsOrder ? prefer(willing, ({ filter }) => filter === definition.filter) : willing
+    const isComplete = (consumer: Consumer) =>
+      !definition.keepsOrder || consumer.handlesAll(definition.filter)
+    const safe = this.consumers.filter(consumer => consumer.addsTypes || isComplete(consumer))
+    const willing = prefer(safe, ({ declineTimer }) => declineTimer === undefined)
+    return prefer(willing, isComplete)
   }
 
   #grantLeases(record: StreamRecord): void {

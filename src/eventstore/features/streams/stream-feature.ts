@@ -39,7 +39,7 @@ import type {
   SegmentStatus,
   StreamProgress
 } from './stream-summary.js'
-import { unionOf } from './type-filter.js'
+import { unionOf, withoutType } from './type-filter.js'
 
 const NAME_LENGTH_MAX = 500
 const DEFINITION_BYTES_MAX = 32_768
@@ -220,18 +220,33 @@ export class StreamApi {
     await this.#administer({ kind: 'skip', id, segment, token, parkedMax: this.options.parkedMax, keyHash })
   }
 
-  /** Retries or discards parked events, or pauses or resumes a stream, or changes its policy or owner (StreamControl.ChangeStream). */
+  /** Retries or discards parked events, or pauses or resumes a stream, or changes its policy, types or owner (StreamControl.ChangeStream). */
   async change(
     { streamId: id, change }: ChangeStreamRequest,
     client: StreamClient = { caller: '' }
   ): Promise<void> {
     if (change === undefined)
-      throw invalidRequestError('A change is required: retry, discard, paused, split or owner')
+      throw invalidRequestError('A change is required: retry, discard, paused, split, owner or remove_type')
     if (change.$case === 'owner') return this.#assign(id, change.value)
+    if (change.$case === 'removeType') return this.#removeType(id, change.value)
     await this.#prepareControl(id)
     if (change.$case === 'split') await this.#split(id, change.value, client)
     else if (change.$case === 'paused') await this.#administer({ kind: 'pause', id, isPaused: change.value })
     else await this.#administer({ kind: change.$case, id, token: change.value })
+  }
+
+  async #removeType(id: string, type: string): Promise<void> {
+    await this.store.requireFeatureVersion(RETRY_FEATURE_VERSION, 'Removing a type from a stream')
+    await this.#prepareControl(id)
+    const definition = this.records.get(id)?.definition
+    if (
+      definition !== undefined &&
+      (definition.isProjection || withoutType(definition.filter, type) === undefined)
+    )
+      throw invalidRequestError(
+        `Nothing was changed. Only a subscription or process with several types can lose one, and ${quoteTruncated(id)} must have the type ${quoteTruncated(type)}; see "myelin streams"`
+      )
+    await this.#administer({ kind: 'removeType', id, type })
   }
 
   async #assign(id: string, owner: string): Promise<void> {

@@ -9,7 +9,7 @@ export const RETRY_FEATURE_VERSION = 8
 /** The most segments of one stream whose stalls are recorded. Every replica keeps them in memory. */
 export const STALLS_MAX = 32
 
-/** The properties of a stream that an application defines. The filter can only gain types, and the policy changes only with one segment. */
+/** The properties of a stream that an application defines. Only a filter that lists types can change, and a policy only with one segment. */
 export interface StreamDefinition {
   readonly name: string
   readonly policy: string

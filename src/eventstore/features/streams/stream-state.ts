@@ -20,7 +20,7 @@ import {
   withPause,
   withProgress
 } from './stream-record.js'
-import { unionOf } from './type-filter.js'
+import { unionOf, withoutType } from './type-filter.js'
 
 /** The log entry kind for persistent streams. Its body is a `StreamChange` as JSON. */
 export const StreamEntry = { change: 40 } as const
@@ -54,6 +54,7 @@ export type StreamChange = { readonly id: string } & (
   | { readonly kind: 'assign'; readonly owner: string }
   | { readonly kind: 'keepOrder' }
   | { readonly kind: 'addTypes'; readonly filter: string }
+  | { readonly kind: 'removeType'; readonly type: string }
   | ({ readonly kind: 'split'; readonly segments: number } & Pick<StreamDefinition, 'policy' | 'parameters'>)
   | { readonly kind: 'delete' }
 )
@@ -170,7 +171,10 @@ export class StreamState implements FeatureState<number | undefined> {
       return { ...record, definition: { ...record.definition, owner: change.owner, ownerSetBy: 'manager' } }
     if (change.kind === 'keepOrder')
       return { ...record, definition: { ...record.definition, keepsOrder: true } }
-    if (change.kind === 'addTypes') return this.#addTypes(record, change.filter)
+    if (change.kind === 'addTypes')
+      return this.#refilter(record, unionOf(record.definition.filter, change.filter))
+    if (change.kind === 'removeType')
+      return this.#refilter(record, withoutType(record.definition.filter, change.type))
     if (change.kind === 'pause') return withPause(record, change.isPaused, nowMs)
     if (change.kind === 'split') return this.#split(this.#remember(record), change)
     if (change.kind === 'reset') {
@@ -191,8 +195,7 @@ export class StreamState implements FeatureState<number | undefined> {
   }
 
   /** Like a resize, this ends all leases, and the new generation skips what the old one has handled. */
-  #addTypes(record: StreamRecord, added: string): StreamRecord {
-    const filter = unionOf(record.definition.filter, added)
+  #refilter(record: StreamRecord, filter: string | undefined): StreamRecord {
     if (filter === undefined || filter === record.definition.filter) return record
     const definition = { ...record.definition, filter }
     return resizeStream({ ...record, definition }, record.positions.length, ++this.generation)

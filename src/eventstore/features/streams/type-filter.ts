@@ -16,7 +16,22 @@ export function typesOf(filter: string): Set<string> | undefined {
 /** Returns a filter with the types of both, in a canonical form. Returns undefined if one of them is not a list of types. */
 export function unionOf(first: string, second: string): string | undefined {
   const [a, b] = [typesOf(first), typesOf(second)]
-  if (a === undefined || b === undefined) return undefined
-  const strings = [...new Set([...a, ...b])].sort().map(type => `"${type.replaceAll('"', '\\"')}"`)
+  return a && b && filterOf([...a, ...b])
+}
+
+/** Returns a list of types without one of them. Returns undefined if it is not such a list, lacks the type, or has no other. */
+export function withoutType(filter: string, type: string): string | undefined {
+  const types = typesOf(filter)
+  return types?.delete(type) && types.size > 0 ? filterOf([...types]) : undefined
+}
+
+/** Returns whether both filters are lists of types, and the first lacks one of the second. */
+export function lacksTypes(first: string, second: string): boolean {
+  const [a, b] = [typesOf(first), typesOf(second)]
+  return a !== undefined && b !== undefined && [...b].some(type => !a.has(type))
+}
+
+function filterOf(types: readonly string[]): string {
+  const strings = [...new Set(types)].sort().map(type => `"${type.replaceAll('"', '\\"')}"`)
   return `payloadType in [${strings.join(', ')}]`
 }
