@@ -6,6 +6,9 @@ import {
 } from '../../../src/eventstore/index.js'
 import { type HealthCheck, healthOf, type Problem } from '../../../src/kernel/index.js'
 
+const RETRY_REMEDY =
+  'Fix the cause. Failed events are retried automatically, and you can also retry or discard them now'
+
 /** Creates the `persistentStreams` component of /actuator/health, which is WARN while a stream of a local replica needs attention. */
 export function streamHealth(eventStore: Pick<EventStore, 'stores'>): HealthCheck {
   return {
@@ -53,24 +56,11 @@ function problemOf(store: ContextStore, record: StreamRecord): Problem | undefin
       'Start its application, or pause or delete the stream'
     )
   const remedy = 'Fix the cause in the application, or skip the event'
-  const failed = parked.filter(
-    ({ attempts, isRetrying, keyHash }) => keyHash !== undefined && isRetrying && attempts > 0
-  )
-  const stopping = parked.find(({ stopsSegment }) => stopsSegment)
-  const isFull = parked.some(({ keyHash }) => keyHash !== undefined) && deliveries.roomOf(id) <= 0
-  const first = stopping ?? failed[0] ?? (isFull ? parked[0] : undefined)
+  const waiting = describeWaiting(parked, () => deliveries.roomOf(id) <= 0)
   // A segment that waits for a parked event is stalled too, but that event is the cause.
-  if (
-    failing === undefined &&
-    first !== undefined &&
-    (stopping !== undefined || isFull || stuck === undefined)
-  ) {
-    const others = stopping ? 'All later events of its segment' : 'The later events of its entity'
-    const limit = `The stream has reached its limit of ${parked.length} parked events, and stops until it has fewer`
-    const meaning = `${describeFailure(first)}. ${isFull ? limit : `${others} wait for it`}`
-    const remedy =
-      'Fix the cause. Failed events are retried automatically, and you can also retry or discard them now'
-    return { ...problem('streamFailing', 'is in error', '', remedy), meaning, quote: first.error }
+  if (waiting !== undefined && failing === undefined && (waiting.isStopping || stuck === undefined)) {
+    const { meaning, quote } = waiting
+    return { ...problem('streamFailing', 'is in error', '', RETRY_REMEDY), meaning, quote }
   }
   if (stuck !== undefined)
     return problem('streamFailing', failing === undefined ? 'is stalled' : 'is in error', cause, remedy)
@@ -83,8 +73,18 @@ function problemOf(store: ContextStore, record: StreamRecord): Problem | undefin
   )
 }
 
-function describeFailure({ token, type, id, attempts }: NonNullable<StreamRecord['parked']>[number]): string {
-  return `Event ${token} (${type}, id ${id}) has failed ${attempts === 1 ? 'once' : `${attempts} times`}`
+/** Describes the event that stops a stream which keeps the order, or else the first one that waits for a retry. */
+function describeWaiting(parked: NonNullable<StreamRecord['parked']>, hasNoRoom: () => boolean) {
+  const failed = parked.filter(({ keyHash, attempts }) => keyHash !== undefined && attempts > 0)
+  const isFull = failed.length > 0 && hasNoRoom()
+  const first = failed.find(each => each.stopsSegment) ?? failed.find(each => each.isRetrying || isFull)
+  if (first === undefined) return undefined
+  const { token, type, id, attempts, stopsSegment, error } = first
+  const failure = `Event ${token} (${type}, id ${id}) has failed ${attempts === 1 ? 'once' : `${attempts} times`}`
+  const effect = isFull
+    ? `The stream has reached its limit of ${parked.length} parked events, and stops until it has fewer`
+    : `${stopsSegment ? 'All later events of its segment' : 'The later events of its entity'} wait for it`
+  return { meaning: `${failure}. ${effect}`, quote: error, isStopping: isFull || stopsSegment }
 }
 
 function describeSegment({ stalls, positions }: StreamRecord, segment: number): string {

@@ -60,7 +60,8 @@ export interface ReachedOptions extends Abortable {
 export interface RunningProcessor {
   /**
    * Waits until the events before a marker have been handled or parked, by whichever instance. Without a marker, waits for all events that
-   * have been acknowledged so far. With a `policy`, an event that waits for a retry holds up no marker but that of its own append. At the timeout, throws AXONIQ-5006 with what is holding it up.
+   * have been acknowledged so far. With a `policy`, an event that waits for a retry holds up no marker but that of its own
+   * append. At the timeout, throws AXONIQ-5006 with what is holding it up.
    */
   reached(marker?: number, options?: ReachedOptions): Promise<void>
   /**

@@ -275,7 +275,10 @@ export class StreamDelivery {
     if (this.clients === 0 && pending.length === 0) this.end()
   }
 
-  /** Prefers the clients that have not declined and, while a deployment adds a handler, those that have it. */
+  /**
+   * Prefers the clients that have not declined and, while a deployment adds a handler, those that have it. A client that would acknowledge an
+   * event without having its handler gets nothing.
+   */
   #eligibleFor({ definition }: StreamRecord): Consumer[] {
     const prefer = (consumers: Consumer[], isPreferred: (consumer: Consumer) => boolean) =>
       consumers.some(isPreferred) ? consumers.filter(isPreferred) : consumers
