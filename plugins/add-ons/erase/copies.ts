@@ -43,6 +43,8 @@ export interface CopySearch {
   /** Undefined if events are erased as a whole. */
   readonly masking: Masking | undefined
   readonly keepsSnapshots: boolean
+  /** Whether a scheduled event is changed only if it has the subject's tag, because the caller may change no others. */
+  readonly requiresTag?: boolean
   /** Whether retention has deleted events. Only then can a snapshot be more than a cache. */
   readonly hasLostEvents: boolean
   /** Collects the descriptions of the copies that may hold the data, but stay as they are. */
@@ -58,6 +60,8 @@ export class Copies {
   readonly dcbSnapshots = new Map<string, StoredItem>()
   /** With their new content. */
   readonly scheduled: StoredItem[] = []
+  /** Those of `scheduled` that the server has left as they were. */
+  readonly unchanged = new Set<StoredItem>()
 
   get snapshotCount(): number {
     return this.snapshots.size + this.dcbSnapshots.size
@@ -109,6 +113,7 @@ export function eraseCopies(
           ? UPDATE_FAILURES[error instanceof Rejection ? 'AXONIQ-3004' : error.code]
           : undefined
       if (reason === undefined) throw error
+      copies.unchanged.add(item)
       remaining.add(`scheduled event ${item.scheduleToken} (${reason})`)
     })
   const actions = [
@@ -130,9 +135,9 @@ function inspectScheduled(item: StoredItem, search: CopySearch, copies: Copies):
   if (type === BLANK_TYPE) return
   const literalsIn = (event: Buffer) => literalsOf(READ.event(event).message!, event)
   const literals = literalsIn(original)
-  const isAttributed =
-    subject !== undefined &&
-    (item.tag.includes(`${subject.key}=${subject.id}`) || isAbout(subject, original, literals, masking))
+  const isTagged = subject !== undefined && hasTag(item, subject)
+  const isInferred = subject !== undefined && !isTagged && isAbout(subject, original, literals, masking)
+  const isAttributed = isTagged || (isInferred && !search.requiresTag)
   const copied = literals.filter(each => masking?.values.isOne(each)).map(each => fieldOf(type, each.path))
   // Decisions may depend on an event with tags, so it is never blanked.
   const identity = {
@@ -154,11 +159,19 @@ function inspectScheduled(item: StoredItem, search: CopySearch, copies: Copies):
   // The key and the tag values stay.
   const identifiers = [item.scheduleToken, ...item.tag].flatMap(text => /[:=](.*)/s.exec(text)?.[1] ?? [])
   if (
+    (isInferred && !isAttributed) ||
     identifiers.some(value => masking?.values.areInIdentifier(value)) ||
     holdsValue(event === undefined ? literals : literalsIn(event), masking) ||
     (!erased && (isOpaque(READ.event(original).message!, search) || (mayBeSubjects && mayHaveField())))
   )
     remaining.add(`scheduled event ${item.scheduleToken} (${type})`)
+}
+
+/** The aggregate of a classic event counts as its tag. */
+function hasTag({ tag, content }: StoredItem, { key, id }: Subject): boolean {
+  if (tag.includes(`${key}=${id}`)) return true
+  const { aggregateType, aggregateIdentifier } = readEventContent(content!.value).event
+  return aggregateIdentifier === id && (key ?? aggregateType) === aggregateType
 }
 
 /**
@@ -171,8 +184,6 @@ function isAbout(
   literals: readonly Literal[],
   masking?: Masking
 ): boolean {
-  const { aggregateType, aggregateIdentifier } = readEventContent(event).event
-  if (aggregateIdentifier === id && (key ?? aggregateType) === aggregateType) return true
   const members = literals.filter(({ path, isName }) => path.length === 1 && !isName)
   const named = members.filter(({ path }) => stemOf(path[0]!) === stemOf(key ?? 'aggregate'))
   if (named.length > 0) return named.every(({ value }) => value === id)

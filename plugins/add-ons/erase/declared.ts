@@ -14,16 +14,22 @@ const SAMPLE = { eventsPerVersion: 100, bytesMax: 1024 * 1024 }
 export class DeclaredMasking extends Masking {
   /** The versions that were found but not declared, as in `Registered (version 3)`. Their personal fields are unknown. */
   readonly undeclared = new Set<string>()
-  /** Some of the events as masking leaves them, so that the application can check that it could still read them. */
+  /** Some events of each version as masking leaves them, so that the application can check that it could still read them. */
   readonly sample: MaskedEvent[] = []
   readonly #declared: ReadonlySet<string>
-  readonly #sampled = new Map<string, number>()
-  #sampleBytes = 0
+  readonly #sampled = new Map<string, { count: number; bytes: number }>()
+  /** Each version has its own share of the sample, so that none can crowd out another. */
+  readonly #versionBytesMax: number
 
-  /** Throws AXONIQ-2311 if the request exceeds a bound. */
-  constructor({ tagKey, tagValue, version }: EraseRequest, rules: readonly EncryptionRule[]) {
+  /** Throws AXONIQ-2311 if the request exceeds a bound. `hold` accounts for the memory of the sample, or throws. */
+  constructor(
+    { tagKey, tagValue, version }: EraseRequest,
+    rules: readonly EncryptionRule[],
+    private readonly hold: (bytes: number) => void
+  ) {
     super(fieldsOf(version), { key: tagKey, id: tagValue }, rules)
     this.#declared = new Set(version.map(({ type, number }) => `${number} ${type}`))
+    this.#versionBytesMax = SAMPLE.bytesMax / version.filter(({ path }) => path.length > 0).length
   }
 
   override add(payload: TypeAndRevision, masked: Masked): void {
@@ -36,26 +42,21 @@ export class DeclaredMasking extends Masking {
       this.undeclared.add(`${type} (version ${number})`)
 
     const { event } = masked
-    const count = this.#sampled.get(key) ?? 0
+    const { count, bytes } = this.#sampled.get(key) ?? { count: 0, bytes: 0 }
     if (event === undefined || count === SAMPLE.eventsPerVersion) return
-    if (this.#sampleBytes + event.length > SAMPLE.bytesMax) return
-    this.#sampled.set(key, count + 1)
-    this.#sampleBytes += event.length
+    if (count > 0 && bytes + event.length > this.#versionBytesMax) return
+    this.hold(event.length)
+    this.#sampled.set(key, { count: count + 1, bytes: bytes + event.length })
     this.sample.push({ type, revision, data: READ.event(event).message!.payload.data })
   }
 
   /** Describes where the data stays, without quoting it. */
   get remainders(): string[] {
-    const fields = [
-      this.remainingFields,
-      this.identifierFields,
-      this.keptIdentifiers,
-      this.keptFields,
-      this.keptKeys
-    ]
+    const fields = [this.remainingFields, this.identifierFields, this.keptIdentifiers, this.keptFields]
     return [
       ...Array.from(this.remainingTags, key => `tag ${key}`),
       ...new Set(fields.flatMap(each => [...each].map(field => `field ${field}`))),
+      ...Array.from(this.keptKeys, field => `keys of field ${field}`),
       ...(this.values.isIncomplete ? ['copies of some values, which were too many to look for'] : [])
     ]
   }
@@ -77,6 +78,7 @@ function fieldsOf(versions: EraseRequest['version']): Field[] {
         text: `${type}@${version}:${path}`,
         type,
         version,
+        mayHoldMaps: true,
         path,
         steps: steps.map(step => ({ name: step === '[*]' ? undefined : step, isDeep: false })),
         replacement: undefined

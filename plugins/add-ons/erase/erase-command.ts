@@ -45,6 +45,7 @@ interface Result {
 
 /** What a run has found, before it changes anything. */
 interface Plan extends Findings {
+  readonly scanner: Scanner
   /** The newest transformation, if it may have left old content of the selection on the disks. */
   readonly earlier: Transformation | undefined
   /** The tokens of `earlier`, if it was interrupted before it was applied. */
@@ -191,6 +192,7 @@ class EraseRun {
     const execution = this.#execution(signal)
     try {
       const id = hasWork ? await execution.erase(plan, plan.resumed) : plan.earlier!.transformationId!.id
+      if (hasWork) await retrying(() => this.#nameLateEvents(plan, conditions), signal)
       const late = [...remaining].slice(counts.unattributed.length)
       if (late.length > 0) {
         warnings.push(`Warning: These may hold the same data too, and have not been erased:${list(late)}`)
@@ -263,7 +265,7 @@ class EraseRun {
           'An aggregate that has lost events cannot be loaded once its snapshots are erased; see --keep-snapshots.'
         )
     }
-    const findings = { selection, copies, search }
+    const findings = { selection, copies, search, scanner }
     if (newest?.state !== ACTIVE)
       return {
         ...findings,
@@ -293,6 +295,15 @@ class EraseRun {
     }
     const found = await (subject ? scanner.selectAggregate(subject.id) : scanner.selectMatching(conditions!))
     return masking ? selectMasked(client, found.allTokens, masking, progress) : found
+  }
+
+  /** A scheduled event that falls due is missed by both searches. It is not erased here, because the operator has not seen it. */
+  async #nameLateEvents({ scanner, search }: Plan, conditions: string | undefined): Promise<void> {
+    const { masking, remaining } = search
+    const fresh = masking && new Masking(masking.fields, masking.subject, masking.rules)
+    const { tokens, skippedTokens } = await this.#select(await scanner.resume(), conditions, fresh)
+    for (const token of [...tokens, ...skippedTokens])
+      remaining.add(`event ${token} (appended in the meantime; repeat the command)`)
   }
 
   /** An open erasure blocks all other transformations, so one that the server will not accept is not left behind. */

@@ -5,16 +5,20 @@ import { type Clock, formatList, type Reservation, sleep } from '../../../src/ke
 import type { EraseRequest, EraseResponse } from '../../../src/wire/generated/erasure.js'
 import { TransformationState } from '../../../src/wire/generated/event.js'
 import { overloadError, ServerError } from '../../../src/wire/index.js'
-import { findCopies } from './copies.js'
+import { Copies, findCopies } from './copies.js'
 import { DeclaredMasking } from './declared.js'
 import { cancelErasure, isByService, newestTransformation, startCompaction } from './erasure.js'
 import { Execution, POLL_INTERVAL_MS } from './execution.js'
 import { fetchEncryptionRules } from './identifiers.js'
+import type { Findings } from './preview.js'
 import { Scanner } from './selection.js'
 import { selectMasked } from './stored-events.js'
 
 const EVENTS_MAX = 100_000
 const REMAINING_MAX = 100
+/** An application that goes on appending personal data must not keep the erasure running. */
+const ROUNDS_MAX = 3
+const LATE = 'which was added during the erasure'
 const SILENT = new Progress({ showStatus() {} }, '', '')
 
 interface Deps {
@@ -27,47 +31,75 @@ interface Deps {
 /** The caller must not run two requests in one context at a time. */
 export async function eraseDeclared(request: EraseRequest, deps: Deps): Promise<EraseResponse> {
   const { client, signal } = deps
+  const { tagKey, tagValue, isPreview } = request
   // While events are being rewritten, a read would see a mix of old and new ones.
   await awaitApplied(deps)
-  const { findings, masking } = await plan(request, deps)
-  const { selection, copies, search } = findings
-  const count = selection.tokens.length + copies.scheduled.length
-  if (!request.isPreview) {
-    const execution = new Execution({
-      client,
-      signal,
-      fields: masking.fields,
-      isByService: true,
-      progress: () => SILENT,
-      awaitApplied: () => awaitApplied(deps),
-      mayBeCompacted: async () => true
-    })
-    // A node that was killed leaves its erasure open, which would block all others. Whoever requested it got no reply, and will repeat it.
-    await cancelOpenErasure(client)
-    if (count > 0) {
-      await execution.erase(findings).catch(async (error: unknown) => {
-        await cancelOpenErasure(client).catch(() => {})
-        throw error
-      })
-      // If another transformation has begun, the leader compacts later by itself.
-      await startCompaction(client, signal).catch(() => {})
-    }
-    // Also if nothing is left to mask, because an earlier attempt may have failed at this step.
-    const found = masking.fields.filter(field => masking.counts.get(field)! > 0)
-    if (count + selection.erasedTokens.length > 0) await execution.notify(findings, found)
+  let scanner = await Scanner.open(client, SILENT)
+  let findings = await plan(request, scanner, deps)
+  const { masking, remaining } = findings.search
+  let count = 0
+  // A scheduled event that falls due is no longer among the copies, and was not yet among the events. So each round ends with a new search.
+  for (let round = 1; ; round++) {
+    if (!isPreview) await carryOut(findings, deps)
+    count += countChanges(findings)
+    scanner = await scanner.resume()
+    const tokens = await scanner.findTagged(tagKey, tagValue, EVENTS_MAX)
+    const selection = await selectMasked(client, tokens, masking, SILENT)
+    const isLast = round === ROUNDS_MAX || selection.tokens.length === 0
+    if (!isPreview)
+      for (const token of [...selection.skippedTokens, ...(isLast ? selection.tokens : [])])
+        remaining.add(`the event at position ${token}, ${LATE}`)
+    if (isLast) break
+    // `Execution` looks for their copies once it has masked the events.
+    const search = { ...findings.search, aggregates: selection.aggregates }
+    findings = { selection, copies: new Copies(), search }
   }
-  const late = Array.from(masking.undeclared, version => `a scheduled event ${version}`)
+  // If another transformation has begun, the leader compacts later by itself.
+  if (!isPreview && count > 0) await startCompaction(client, signal).catch(() => {})
+  const undeclared = Array.from(masking.undeclared, version => `an event ${version}, ${LATE}`)
   return {
     count,
     marker: await client.events.head(),
-    remaining: [...masking.remainders, ...late, ...search.remaining].slice(0, REMAINING_MAX),
-    sample: request.isPreview ? masking.sample : []
+    remaining: [...masking.remainders, ...undeclared, ...remaining].slice(0, REMAINING_MAX),
+    sample: isPreview ? masking.sample : []
   }
 }
 
-async function plan(request: EraseRequest, { client, memory, signal }: Deps) {
-  const masking = new DeclaredMasking(request, await fetchEncryptionRules(client))
-  const scanner = await Scanner.open(client, SILENT)
+async function carryOut(findings: Findings, deps: Deps): Promise<void> {
+  const { client, signal } = deps
+  const { fields, counts } = findings.search.masking!
+  const execution = new Execution({
+    client,
+    signal,
+    fields,
+    isByService: true,
+    progress: () => SILENT,
+    awaitApplied: () => awaitApplied(deps),
+    mayBeCompacted: async () => true
+  })
+  // A node that was killed leaves its erasure open, which would block all others. Whoever requested it got no reply, and will repeat it.
+  await cancelOpenErasure(client)
+  const hasWork = countChanges(findings) > 0
+  if (hasWork)
+    await execution.erase(findings).catch(async (error: unknown) => {
+      await cancelOpenErasure(client).catch(() => {})
+      throw error
+    })
+  // Also if nothing is left to mask, because an earlier attempt may have failed at this step.
+  const found = fields.filter(field => counts.get(field)! > 0)
+  if (hasWork || findings.selection.erasedTokens.length > 0) await execution.notify(findings, found)
+}
+
+function countChanges({ selection, copies }: Findings): number {
+  return selection.tokens.length + copies.scheduled.length - copies.unchanged.size
+}
+
+async function plan(request: EraseRequest, scanner: Scanner, { client, memory, signal }: Deps) {
+  function hold(bytes: number) {
+    if (!memory.fits(bytes)) throw overloadError(memory, bytes)
+    memory.charge(bytes)
+  }
+  const masking = new DeclaredMasking(request, await fetchEncryptionRules(client), hold)
   const tokens = await scanner.findTagged(request.tagKey, request.tagValue, EVENTS_MAX + 1)
   if (tokens.length > EVENTS_MAX)
     throw refusal(`more than ${EVENTS_MAX} events have the tag. Use "myelin erase"`)
@@ -81,19 +113,17 @@ async function plan(request: EraseRequest, { client, memory, signal }: Deps) {
     aggregates: selection.aggregates,
     masking,
     keepsSnapshots: false,
+    requiresTag: true,
     hasLostEvents: scanner.firstToken > 0,
     remaining: new Set<string>(),
-    hold(bytes: number) {
-      if (!memory.fits(bytes)) throw overloadError(memory, bytes)
-      memory.charge(bytes)
-    }
+    hold
   }
   const copies = await findCopies(client, search, SILENT, signal)
   if (masking.undeclared.size > 0)
     throw refusal(
       `no definition says which fields are personal in ${formatList([...masking.undeclared])}. Pass the newest definition of each event with the tag, or the name of a type that has no personal fields`
     )
-  return { findings: { selection, copies, search }, masking }
+  return { selection, copies, search }
 }
 
 function refusal(reason: string): ServerError {

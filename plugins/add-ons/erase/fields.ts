@@ -20,6 +20,8 @@ export interface Field {
   readonly type: string | undefined
   /** If set, it exists only in this version of that type. */
   readonly version?: number
+  /** Whether any object in it may be a map, because nobody looks at a preview of its values. */
+  readonly mayHoldMaps?: boolean
   readonly path: string
   readonly steps: readonly Step[]
   /** What to store instead of the default mask. */

@@ -134,7 +134,7 @@ export class PayloadMask {
       if (value.members.length === 0) this.#maskScalar(value, path)
       for (const member of value.kind === 'array' ? this.#maskArray(value) : this.#maskObject(value)) {
         const isKey = member.key !== undefined && isMapEntry(value, member)
-        const mayBeKey = !isKey && this.#mayBeKey(member)
+        const mayBeKey = !isKey && this.#mayBeKey(member, field)
         const next = path + (isKey || mayBeKey || value.isCollection ? '[*]' : formatStep(member.name))
         if (isKey) pending.push({ value: member.key!, path: next })
         if (mayBeKey) this.keptKeys.add(path)
@@ -144,7 +144,8 @@ export class PayloadMask {
     }
   }
 
-  #mayBeKey({ name }: Member): boolean {
+  #mayBeKey({ name }: Member, { mayHoldMaps }: Field): boolean {
+    if (mayHoldMaps) return typeof name === 'string'
     return /\P{ASCII}/u.test(`${name}`) || (this.#hasSmallNames && /^[A-Z]/.test(`${name}`))
   }
 

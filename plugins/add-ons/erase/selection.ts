@@ -85,19 +85,29 @@ export class Scanner {
     private readonly client: Client,
     private readonly progress: Progress,
     /** The token of the oldest event that retention has not deleted. */
-    readonly firstToken: number
+    readonly firstToken: number,
+    /** The head when the scanner was created. Its searches cover at least the events before it. */
+    private readonly initialHead: number,
+    /** Set if the events before it have been searched already. */
+    private readonly resumeToken?: number
   ) {}
 
   static async open(client: Client, progress: Progress): Promise<Scanner> {
     const [first] = await responsesOf(client.call(GetFirstToken, [{}]))
-    return new Scanner(client, progress, Math.max(0, first!.token))
+    return new Scanner(client, progress, Math.max(0, first!.token), await client.events.head())
+  }
+
+  /** Returns a scanner of the events that have been appended since this one was created, such as scheduled events that fell due. */
+  async resume(): Promise<Scanner> {
+    const { client, progress, firstToken, initialHead } = this
+    return new Scanner(client, progress, firstToken, await client.events.head(), initialHead)
   }
 
   /** Selects the stored events that meet the conditions. */
   async selectMatching(conditions: string, adjust = (match: Match) => match): Promise<Selection> {
     const selection = new Selection()
     const head = await this.client.events.head()
-    for (let from = this.firstToken; from < head; ) {
+    for (let from = this.resumeToken ?? this.firstToken; from < head; ) {
       const { matches, end } = await this.#search(from, head, conditions)
       for (const match of matches) selection.add(adjust(match))
       from = end
@@ -109,7 +119,7 @@ export class Scanner {
   async findTagged(key: string, value: string, countMax = Number.POSITIVE_INFINITY): Promise<number[]> {
     const tokens: number[] = []
     for await (const { position } of this.client.events.source([{ tags: { [key]: value } }], {
-      from: this.firstToken
+      from: this.resumeToken ?? this.firstToken
     })) {
       this.progress.update(tokens.push(position))
       if (tokens.length === countMax) break
@@ -122,7 +132,7 @@ export class Scanner {
    * event tells where to continue, so that most of a large context is skipped.
    */
   async selectAggregate(id: string): Promise<Selection> {
-    const missing = await this.#readAggregate(id)
+    const missing = this.resumeToken === undefined ? await this.#readAggregate(id) : undefined
     const selection = new Selection()
     const head = await this.client.events.head()
     // The line break prevents a trailing backslash in the id from escaping the closing quote.

@@ -153,7 +153,7 @@ export async function selectMasked(
     selection.add({ ...toMatch(token, event), transformable: masked !== undefined, isBlank })
   }
   // All values must be known first, because an event may hold the value of a later one.
-  if (selection.tokens.length > 0)
+  if (selection.tokens.length > 0 || !values.isEmpty)
     await inspectChanges(client, tokens, new Set(selection.tokens), masking, progress)
   return selection
 }

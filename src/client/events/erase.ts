@@ -43,9 +43,11 @@ export async function erase(
       call.write({ tagKey, tagValue, version, isPreview })
       return call.response()
     }).catch(explainMissingRpc)
-  for (const masked of (await send(true)).sample) await checkReadable(masked, events)
+  const preview = await send(true)
+  for (const masked of preview.sample) await checkReadable(masked, events)
   const { count, marker, remaining } = await send(false)
-  return { count, marker, remaining }
+  // A retry no longer knows the values that an earlier attempt has erased, so it cannot say where they stay.
+  return { count, marker, remaining: [...new Set([...preview.remaining, ...remaining])] }
 }
 
 function declare(event: Erasable, tagKey: string): DeclaredVersion[] {

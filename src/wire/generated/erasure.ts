@@ -72,9 +72,9 @@ export interface EraseResponse {
   count: number;
   /** A position after the events `myelin.Erased`. */
   marker: number;
-  /** Describes up to 100 places that may still hold an erased value. */
+  /** Describes up to 100 places that may still hold an erased value. A repeat no longer knows the values, so keep those of the preview. */
   remaining: string[];
-  /** Up to 100 events of each version, and 1 MiB in total. */
+  /** Up to 100 events of each version that changes. The versions share 1 MiB equally, but each has at least one event. */
   sample: MaskedEvent[];
 }
 

@@ -102,6 +102,23 @@ t.test('a scheduled event that is published, or stored, after the preview is nam
   t.match(output, 'Some of the data may remain')
 })
 
+for (const selection of [['--tag', 'customer=7'], ['-a', '7'], ['payloadType = "Joined"']])
+  t.test(`an event that is appended after the search is named: ${selection.join(' ')}`, async t => {
+    const { append, url } = await start(t)
+    await append([joined()])
+    const { output } = await runAtTerminal(
+      ['erase', '-S', url, ...selection, '--field', '$.email'],
+      async () => {
+        await append([joined({}), joined(), { type: 'Left', data: { email: BOB } }])
+        return 'default'
+      }
+    )
+    t.match(
+      output,
+      /not been erased:\s+event 2 \(appended in the meantime; repeat the command\)\s+(?!\s|event)/
+    )
+  })
+
 t.test('the preview says what is ambiguous, misspelled or left alone', async t => {
   const { append, schedule, addSnapshot, erase } = await start(t)
   const preview = (...args: string[]) => erase(...args, '--dry-run')

@@ -1,14 +1,16 @@
 import assert from 'node:assert/strict'
-import t from 'tap'
+import t, { type Test } from 'tap'
 import { z } from 'zod'
 import { connect } from '../../../../src/client/entry.js'
 import { defineEvent, defineProjection, defineState, Erased, rpcs } from '../../../../src/client/index.js'
+import { type Client, Clients } from '../../../../src/local-client/index.js'
+import { ServerError } from '../../../../src/wire/index.js'
 import { collect, range } from '../../../client/support/helpers.js'
 import { runInProcess, runMyelin } from '../../../support/command-line.js'
 import { filesWith } from '../../../support/files-with.js'
 import { ServerProcess } from '../../../support/server-process.js'
 import { testDirectory } from '../../../support/test-directory.js'
-import { testServer } from '../../../support/test-server.js'
+import { probeOf, testServer } from '../../../support/test-server.js'
 import { until } from '../../../support/until.js'
 import { MASTER } from '../encryption/fixtures.js'
 
@@ -82,8 +84,9 @@ t.test('every version declares its personal fields, or none does', async t => {
 })
 
 t.test('an application erases by its definitions', async t => {
+  const clients = probeOf(Clients)
   const server = await testServer(t, {
-    plugins: ['encryption'],
+    plugins: ['encryption', clients.plugin],
     secrets: { master: MASTER },
     properties: { 'axoniq.axonserver.standalone-dcb': true }
   })
@@ -93,6 +96,28 @@ t.test('an application erases by its definitions', async t => {
     (await collect(events.source([{ tags: { patient } }]))).map(({ data }) => data)
   const emailsOf = async (patient: string) => (await events.load({ all: emails(patient) })).all
   const service = rpcs.EventTransformationService
+
+  /** Overrides methods of the client that the add-on opens for each request. The number of the preview's request is 1. */
+  function override(t: Test, methodsOf: (client: Client, request: number) => object) {
+    const open = clients.service().open.bind(clients.service())
+    let requests = 0
+    t.capture(clients.service(), 'open', (options: Parameters<typeof open>[0]) => {
+      const opened = open(options)
+      return Object.assign(opened, methodsOf(opened, ++requests))
+    })
+  }
+
+  function beforeCall(t: Test, rpc: unknown, hook: (request: number) => unknown) {
+    override(t, (opened, request) => {
+      const call = opened.call.bind(opened)
+      return {
+        async *call(...args: Parameters<typeof call>) {
+          if (args[0] === rpc) await hook(request)
+          yield* call(...args)
+        }
+      }
+    })
+  }
 
   await t.test('in all versions and under former names, with their copies', async t => {
     await events.append([...history('ann'), visit('ann'), ...history('bob')])
@@ -142,6 +167,62 @@ t.test('an application erases by its definitions', async t => {
     t.strictSame((await Promise.all(patients.map(emailsOf))).flat(), Array(4).fill(ERASED))
   })
 
+  await t.test('concurrent erasures of one event keep the masks of each other', async t => {
+    const shared = Visited({ ...visit('jo').data, doctor: 'd2' })
+    await events.append([shared])
+    await events.schedule(shared, { after: '1h' })
+    const tags = [{ patient: 'jo' }, { doctor: 'd2' }, { patient: 'jo' }]
+    const erasures = await Promise.all(tags.map(tag => events.erase(tag, ALL)))
+    t.strictSame(erasures.map(({ count }) => count).sort(), [0, 2, 2])
+    await server.clock.advance('1h')
+    const masked = { ...shared.data, doctorName: '', companions: [{ name: '', age: 19 }] }
+    t.strictSame(await stored('jo'), [masked, masked])
+  })
+
+  for (const [patient, step, rpc] of [
+    ['kim', 'before the scheduled events are read', rpcs.Erasure.ListCopies],
+    ['lee', 'before it is masked', rpcs.Erasure.UpdateScheduledEvent]
+  ] as const)
+    await t.test(`an event that falls due ${step} is erased`, async t => {
+      await events.schedule(contact(patient), { after: '1h' })
+      beforeCall(t, rpc, request => request === 2 && server.clock.advance('1h'))
+      const head = await events.head()
+      t.hasStrict(await events.erase({ patient }, ALL), { count: 1 })
+      t.strictSame(await emailsOf(patient), [ERASED])
+      const notices = await collect(events.source([{ types: [Erased] }], { from: head }))
+      t.strictSame(notices.at(-1)?.data.positions, [head])
+    })
+
+  await t.test('it names the new events that it cannot erase, or cannot keep up with', async t => {
+    const patient = 'max'
+    await events.append([contact(patient)])
+    beforeCall(t, service.ApplyTransformation, () =>
+      events.append([{ type: 'Paid', tags: { patient } }, contact(patient)])
+    )
+    const { count, remaining } = await events.erase({ patient }, ALL)
+    t.strictSame(await emailsOf(patient), [ERASED, ERASED, ERASED, 'max@now.example'])
+    const last = (await collect(events.source([{ tags: { patient } }]))).at(-1)!
+    t.equal(count, 3)
+    t.strictSame(remaining, [
+      'an event Paid (version 1), which was added during the erasure',
+      `the event at position ${last.position}, which was added during the erasure`
+    ])
+  })
+
+  await t.test('a scheduled event without the tag is named, but not changed', async t => {
+    const { type, data } = contact('ned')
+    await events.schedule(
+      { type, version: '3', data, tags: { patient: 'oz' } },
+      { key: 'other', after: '1h' }
+    )
+    await events.schedule({ type: 'Due', data: { patient: 'ned' } }, { key: 'untagged', after: '1h' })
+    const { count, remaining } = await events.erase({ patient: 'ned' }, [...ALL, 'Due'])
+    t.equal(count, 0)
+    t.match([...remaining].sort(), [/other \(ContactChanged\)/, /untagged \(Due\)/])
+    await server.clock.advance('1h')
+    t.strictSame(await stored('oz'), [data])
+  })
+
   await t.test('nothing changes unless the definitions cover every event', async t => {
     const patient = 'cy'
     await events.append([contact(patient), { type: 'Paid', tags: { patient } }])
@@ -178,6 +259,43 @@ t.test('an application erases by its definitions', async t => {
       message: /^Nothing was erased. The Fed event with its masks does not match its schema \(diet/
     })
     t.strictSame(await stored('di'), [{ patient: 'di', diet: 'vegan' }])
+  })
+
+  await t.test('every version is checked, however large the events are', async t => {
+    const patient = 'pat'
+    const Scanned = defineEvent('Scanned', {
+      schema: z.object({ patient: z.string(), name: z.string().min(1), scan: z.string() }),
+      tags,
+      personal: { patient: ['name'] }
+    })
+    await events.append(Array(60).fill(visit(patient, 'x'.repeat(20_000))))
+    await events.append([Scanned({ patient, name: 'Pat', scan: 'x'.repeat(1_100_000) })])
+    await t.rejects(events.erase({ patient }, [Visited, Scanned]), /^Nothing was erased. The Scanned event/)
+  })
+
+  await t.test('it names an object whose keys stay, but not the keys', async t => {
+    const Diagnosed = defineEvent('Diagnosed', {
+      schema: z.object({ patient: z.string(), illnesses: z.record(z.string(), z.object({ days: z.int() })) }),
+      tags,
+      personal: { patient: ['illnesses'] }
+    })
+    await events.append([Diagnosed({ patient: 'quin', illnesses: { measles: { days: 9 } } })])
+    t.strictSame((await events.erase({ patient: 'quin' }, [Diagnosed])).remaining, [
+      'keys of field Diagnosed:$.illnesses',
+      'keys of field Diagnosed:$.illnesses[*]'
+    ])
+  })
+
+  await t.test('a retry still names the places in which a value stays', async t => {
+    await events.append([contact('ray'), visit('ray', 'Write to ray@now.example')])
+    // The first attempt erases everything, and then fails to reply.
+    override(t, (opened, request) => {
+      const close = opened.close.bind(opened)
+      const stopping = new ServerError('AXONIQ-1400', 'The node is stopping')
+      return request === 2 ? { close: () => close().then(() => Promise.reject(stopping)) } : {}
+    })
+    const { count, remaining } = await events.erase({ patient: 'ray' }, ALL)
+    t.strictSame([count, remaining], [0, ['field Visited:$.note']])
   })
 
   await t.test('it names the places in which a value stays', async t => {
