@@ -1,30 +1,32 @@
 import { checkDuration, checkObject, checkString, invalid } from '../check.js'
 import { reasonOf } from '../errors.js'
-import { causesOf, type Party } from '../events/blame.js'
+import { blame, causesOf, type Party } from '../events/blame.js'
 import type { Duration } from '../types.js'
-import { withSavepoints } from './savepoints.js'
+import { endHandler, hasState, IN_FAILED_TRANSACTION, Loan, type Queryable } from './loan.js'
+import { OverlapError } from './savepoints.js'
 import { CHECKPOINT_COLUMNS, type ProjectionStore, TransactionEndedError } from './store.js'
 
 const READ_ONLY_TRANSACTION = '25006'
-const IN_FAILED_TRANSACTION = '25P02'
+const NO_TRANSACTION = '25P01'
+const NO_SUCH_SAVEPOINT = '3B001'
 const UNDEFINED_TABLE = '42P01'
+/** It lasts as long as the transaction, and so tells whether a statement has ended that in spite of `withSavepoints`. */
+const BATCH_SAVEPOINT = 'SAVEPOINT myelin_batch'
 /** By SQLSTATE (PostgreSQL manual, appendix A). The first match counts. */
 const PARTIES: readonly (readonly [Party, RegExp])[] = [
   // A serialization failure, a deadlock, or a lock timeout.
   ['contention', /^(40001|40P01|55P03)$/],
   // Bad data, a constraint, a trigger, or an error that a handler has ignored.
   ['event', /^((22|23|P0)...|25P02)$/],
-  // A lost connection, a standby, a lack of resources, a shutdown, or failed storage.
-  ['database', /^(08|25|40|53|57|58|XX)...$/],
+  // A lost connection, a standby, a timeout, a lack of resources, a shutdown, or failed storage. The other codes of classes 08 and 25 can
+  // come from a statement, such as one with a NUL or too many parameters.
+  ['database', /^(080..|25006|25P0[34]|(40|53|57|58|XX)...)$/],
   // The schema, table, column, function, unique index or privilege is not there: the release and the migrations are out of step.
   ['instance', /^(3F000|42P01|42703|42883|42P10|42501)$/]
 ]
 
-interface Queryable {
-  query(text: string, values?: string[]): Promise<{ rows: Record<string, string>[] }>
-  on(event: 'error', listener: (error: unknown) => void): unknown
-  off(event: 'error', listener: (error: unknown) => void): unknown
-}
+/** The errors with which a commit has failed. A deferred trigger can raise any code. */
+const commitErrors = new WeakSet<object>()
 
 interface Pool<Client> extends Queryable {
   readonly totalCount: number
@@ -53,7 +55,7 @@ export function postgres<Client extends Queryable & { release(destroy?: boolean)
     throw invalid('schema', 'a name of up to 63 letters, digits, underscores and hyphens', schema)
   const table = `${schema ? `"${schema}".` : ''}myelin_checkpoints`
   const begin = `BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL myelin.in_transaction = 'on';
-    SET LOCAL idle_in_transaction_session_timeout = ${checkDuration('idleTimeout', idleTimeout)}`
+    SET LOCAL idle_in_transaction_session_timeout = ${checkDuration('idleTimeout', idleTimeout)}; ${BATCH_SAVEPOINT}`
   const select = `SELECT checkpoint, current_setting('myelin.in_transaction', true) AS in_transaction
     FROM ${table} WHERE name = $1`
   // IF NOT EXISTS would need the right to create a schema or a table even if a migration has created it.
@@ -68,23 +70,33 @@ export function postgres<Client extends Queryable & { release(destroy?: boolean)
       const client = await pool.connect()
       const loan = new Loan(client)
       let lost: unknown
-      let isStandby = false
+      let isUnfit = false
+      let rollback = 'ROLLBACK'
       const onLost = (error: unknown) => (lost ??= error)
       client.on('error', onLost)
       try {
         await client.query(begin)
+        rollback = `ROLLBACK TO ${BATCH_SAVEPOINT}; ROLLBACK`
         const result = await loan.during(work)
-        await client.query('COMMIT')
+        // A commit that fails ends the transaction too.
+        rollback = 'ROLLBACK'
+        await client.query('COMMIT').catch(error => {
+          commitErrors.add(error)
+          throw error
+        })
         return result
       } catch (thrown) {
-        await client.query('ROLLBACK').catch(onLost)
-        const cause = hasState(thrown, IN_FAILED_TRANSACTION) ? ignoredError(loan.lastError) : thrown
-        isStandby = hasState(cause, READ_ONLY_TRANSACTION)
+        const cause = explain(thrown, loan.lastError)
+        await client.query(rollback).catch(error => {
+          onLost(error)
+          if (hasState(error, NO_TRANSACTION, NO_SUCH_SAVEPOINT)) throw new TransactionEndedError({ cause })
+        })
+        // After a switchover, only a new connection can reach the new primary.
+        isUnfit = hasState(cause, READ_ONLY_TRANSACTION) || causesOf(cause).some(isStalePlan)
         if (lost === undefined) throw cause
         throw new Error(`PostgreSQL could not complete a transaction: ${reasonOf(lost)}`, { cause })
       } finally {
-        // After a switchover, only a new connection can reach the new primary.
-        client.release(lost !== undefined || isStandby)
+        client.release(lost !== undefined || isUnfit)
         client.off('error', onLost)
       }
     },
@@ -105,57 +117,32 @@ export function postgres<Client extends Queryable & { release(destroy?: boolean)
         key,
         checkpoint
       ]),
-    blame(error) {
-      const { code, message } = Object(error)
-      // The pool's `query_timeout` has no code.
-      return message === 'Query read timeout'
-        ? 'database'
-        : PARTIES.find(([, states]) => states.test(code))?.[0]
-    }
+    check: endHandler,
+    blame: partyOf
   }
 }
 
-/** Lends a connection to handlers in such a way that none of their statements can run outside its transaction. */
-class Loan<Client extends Queryable> {
-  /** The latest error of a statement, not counting those that merely follow from it. */
-  lastError: unknown
-  #isOver = false
-
-  constructor(private readonly client: Client) {}
-
-  async during<Result>(work: (client: Client) => Result): Promise<Awaited<Result>> {
-    // Kysely releases its connection after each statement.
-    const overrides = new Map<unknown, unknown>([
-      ['query', this.#query],
-      ['release', ignore]
-    ])
-    try {
-      return await work(
-        new Proxy(this.client, { get: (client, key) => overrides.get(key) ?? Reflect.get(client, key) })
-      )
-    } finally {
-      this.#isOver = true
-    }
-  }
-
-  /** Takes what `query` of `pg` does: a text, an object with one, or a cursor, and then values or a callback. */
-  readonly #query = (query: string | { readonly text?: unknown }, ...rest: unknown[]): unknown => {
-    if (this.#isOver)
-      throw new Error('The transaction of this batch is over. A handler must await all of its statements')
-    const text = typeof query === 'string' ? query : query?.text
-    const safe = typeof text === 'string' ? withSavepoints(text) : text
-    const sent = safe === text ? query : typeof query === 'string' ? safe : { ...query, text: safe }
-    const result = Reflect.apply(this.client.query, this.client, [sent, ...rest])
-    if (typeof result?.then !== 'function') return result
-    return result.then(undefined, (error: unknown) => {
-      if (!hasState(error, IN_FAILED_TRANSACTION)) this.lastError = error
-      throw error
-    })
-  }
+function partyOf(error: unknown): Party | undefined {
+  const { code, message } = Object(error)
+  // The pool's `query_timeout` has no code.
+  if (message === 'Query read timeout' || isStalePlan(error)) return 'database'
+  const party = PARTIES.find(([, states]) => states.test(code))?.[0]
+  return party ?? (commitErrors.has(Object(error)) || error instanceof OverlapError ? 'event' : undefined)
 }
 
-function hasState(error: unknown, sqlState: string): boolean {
-  return causesOf(error).some(cause => Object(cause).code === sqlState)
+/** A prepared statement whose result a migration has changed fails for as long as its connection lasts. Its code, 0A000, has other uses. */
+function isStalePlan(error: unknown): boolean {
+  return Object(error).routine === 'RevalidateCachedQuery'
+}
+
+/** Returns what a transaction fails with. A handler may have ignored the last error of a statement, or thrown another in its place. */
+function explain(thrown: unknown, lastError: unknown): unknown {
+  if (hasState(thrown, IN_FAILED_TRANSACTION)) return ignoredError(lastError)
+  const isHidden =
+    !causesOf(thrown).includes(lastError) && blame(lastError, { store: { blame: partyOf } }) !== 'event'
+  return isHidden
+    ? new Error(`${reasonOf(thrown)} (after: ${reasonOf(lastError)})`, { cause: lastError })
+    : thrown
 }
 
 /** The ignored error is the cause, because a deadlock, for example, is not the event's fault even then. */

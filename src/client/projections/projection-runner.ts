@@ -99,6 +99,7 @@ export class ProjectionRunner extends SubscriptionRunner {
       const existing = this.#parse(await this.#store.lock(transaction, this.#key))
       if (existing !== undefined) return existing
       await this.definition.options.setup?.(transaction, { context: this.context })
+      this.#check(transaction)
       const storeId = this.session.options.randomId()
       const checkpoint = { storeId, history, markers: [[0]], skipped: {} }
       await this.#store.write(transaction, this.#key, JSON.stringify(checkpoint))
@@ -254,12 +255,12 @@ export class ProjectionRunner extends SubscriptionRunner {
     if (checkpoint?.inDoubtFrom !== undefined)
       throw new MyelinError(
         'AXONIQ-2311',
-        `${this.#key} has stopped, because a handler has ended the transaction, or ignored an SQL error that did. Writes for the events from position ${checkpoint.inDoubtFrom} on may have been committed. Fix the handler, and raise the version or drop the tables and delete the checkpoint`
+        `${this.#key} has stopped, because a handler or an SQL error has ended the transaction. Writes for the events from position ${checkpoint.inDoubtFrom} on may have been committed. Fix the handler, and raise the version or drop the tables and delete the checkpoint`
       )
     if (checkpoint?.selection === undefined || checkpoint.selection === this.#selection) return checkpoint
     throw new MyelinError(
       'AXONIQ-2311',
-      `The event types or the policy of ${this.#key} have changed from (${checkpoint.selection}) to (${this.#selection}). Raise its version`
+      `The event types or the policy of ${this.#key} have changed (${differences(checkpoint.selection, this.#selection)}). Raise its version`
     )
   }
 
@@ -277,4 +278,14 @@ export class ProjectionRunner extends SubscriptionRunner {
     this.#close.abort()
     throw error
   }
+}
+
+/** Returns the event types, which are quoted, and the policy that only one of two selections has. */
+function differences(before: string, after: string): string {
+  const itemsOf = (selection: string): string[] => selection.match(/"(?:\\"|[^"])*"|(?<=\] ).+/g) ?? []
+  const onlyIn = (one: string, other: string) => itemsOf(one).filter(item => !itemsOf(other).includes(item))
+  return [
+    ...onlyIn(after, before).map(item => `added ${item}`),
+    ...onlyIn(before, after).map(item => `removed ${item}`)
+  ].join(', ')
 }

@@ -1,17 +1,22 @@
 import { setTimeout } from 'node:timers/promises'
 import { reasonOf } from '../errors.js'
-import { causesOf, type Party } from '../events/blame.js'
 import { CHECKPOINT_COLUMNS, type ProjectionStore, TransactionEndedError } from './store.js'
 
-/** The drivers represent result codes differently, but both pass on SQLite's messages. */
-const PARTIES: readonly (readonly [Party, RegExp])[] = [
-  [
-    'database',
-    /is locked|disk is full|disk I\/O|readonly database|out of memory|image is malformed|unable to open/
-  ],
-  ['instance', /no such (table|column|function)|has no column named/],
-  ['event', /constraint failed/]
-]
+/** Primary result codes (https://sqlite.org/rescode.html). `node:sqlite` reports their numbers, and `better-sqlite3` their names. */
+const STORAGE_FAILURES = {
+  BUSY: 5,
+  LOCKED: 6,
+  NOMEM: 7,
+  READONLY: 8,
+  IOERR: 10,
+  CORRUPT: 11,
+  FULL: 13,
+  CANTOPEN: 14
+}
+/** These have only the generic result code. */
+const SCHEMA_MISMATCH = /^no such (table|column|function)|has no column named/
+/** Its row survives the transaction only if that is committed. */
+const WITNESS = 'temp.myelin_witness'
 /** It lasts as long as the transaction, and so tells that from one that a handler has begun in its place. */
 const SAVEPOINT = 'SAVEPOINT myelin_batch'
 const BUSY_TIMEOUT_MS = 5000
@@ -32,8 +37,7 @@ const latestTasks = new WeakMap<Database, Promise<unknown>>()
  * transaction, so run it through the store's `transaction`, or on a second connection. A handler's own `BEGIN` fails.
  */
 export function sqlite<Db extends Database>(db: Db): ProjectionStore<Db> {
-  const isInTransaction = () => db?.isTransaction ?? db?.inTransaction
-  if (isInTransaction() === undefined)
+  if (isInTransaction(db) === undefined)
     throw new TypeError(
       'sqlite() needs a database of better-sqlite3, or of node:sqlite in Node.js 22.16 or later'
     )
@@ -48,13 +52,15 @@ export function sqlite<Db extends Database>(db: Db): ProjectionStore<Db> {
   return {
     transaction: work =>
       inTurn(async () => {
-        await whenUnlocked(() => db.exec('BEGIN IMMEDIATE'))
+        await whenUnlocked(() =>
+          db.exec(`CREATE TABLE IF NOT EXISTS ${WITNESS} (id); DELETE FROM ${WITNESS}; BEGIN IMMEDIATE`)
+        )
         try {
           const result = await inSavepoint(db, work)
           await whenUnlocked(() => db.exec('COMMIT'))
           return result
         } catch (error) {
-          if (isInTransaction()) db.exec('ROLLBACK')
+          if (isInTransaction(db)) db.exec('ROLLBACK')
           throw error
         }
       }),
@@ -63,11 +69,14 @@ export function sqlite<Db extends Database>(db: Db): ProjectionStore<Db> {
     lock: (_, key) => select(key),
     write: (_, key, checkpoint) =>
       db.prepare('REPLACE INTO myelin_checkpoints VALUES (?, ?)').run(key, checkpoint),
-    check() {
-      if (!isInTransaction()) throw new TransactionEndedError()
+    check(transaction) {
+      if (!isInTransaction(transaction)) throw new TransactionEndedError()
     },
-    blame: error =>
-      isFromSqlite(error) ? PARTIES.find(([, message]) => message.test(reasonOf(error)))?.[0] : undefined
+    blame(error) {
+      if (hasResult(error, STORAGE_FAILURES)) return 'database'
+      if (hasResult(error, { CONSTRAINT: 19 })) return 'event'
+      return hasResult(error, { ERROR: 1 }) && SCHEMA_MISMATCH.test(reasonOf(error)) ? 'instance' : undefined
+    }
   }
 }
 
@@ -85,19 +94,56 @@ async function inSavepoint<Db extends Database, Result>(
     }
   }
   db.exec(SAVEPOINT)
+  const { watched, isUndone } = watch(db)
   let result: Awaited<Result>
   try {
-    result = await work(db)
+    result = await work(watched)
   } catch (cause) {
-    // Some errors of SQLite, such as a full disk, roll the transaction back. That is harmless if they propagate.
-    throw hasEnded() && !causesOf(cause).some(isFromSqlite) ? new TransactionEndedError({ cause }) : cause
+    // Some errors of SQLite, such as a full disk, roll the transaction back. That is harmless if nothing is written afterwards.
+    throw hasEnded() && !isUndone() ? new TransactionEndedError({ cause }) : cause
   }
   if (hasEnded()) throw new TransactionEndedError()
   return result
 }
 
-function isFromSqlite(error: unknown): boolean {
-  return /SQLITE/.test(Object(error).code)
+/**
+ * The drivers report neither commits nor rollbacks. So each use of `watched` notes how many rows the connection has changed, while the
+ * transaction lasts. Once it has ended, `isUndone` proves that it was rolled back, and that nothing has changed since the last note.
+ */
+function watch<Db extends Database>(db: Db): { watched: Db; isUndone(): boolean } {
+  db.exec(`INSERT INTO ${WITNESS} VALUES (1)`)
+  const probe = db.prepare(`SELECT total_changes() AS changes, (SELECT id FROM ${WITNESS}) AS witness`)
+  const schemaVersion = () => Object(db.prepare('PRAGMA schema_version').get()).schema_version
+  const schemaBefore = schemaVersion()
+  let noted = Object(probe.get())
+  const watched = new Proxy(db, {
+    get(_, key) {
+      const now = isInTransaction(db) ? Object(probe.get()) : {}
+      if (now.witness) noted = now
+      const member = Reflect.get(db, key)
+      return typeof member === 'function' && key !== 'constructor' ? member.bind(db) : member
+    }
+  })
+  const isUndone = () => {
+    try {
+      const { changes, witness } = Object(probe.get())
+      return !witness && changes === noted.changes && schemaVersion() === schemaBefore
+    } catch {
+      return false
+    }
+  }
+  return { watched, isUndone }
+}
+
+function isInTransaction(db: Database): boolean | undefined {
+  return db?.isTransaction ?? db?.inTransaction
+}
+
+function hasResult(error: unknown, results: Record<string, number>): boolean {
+  const { code, errcode } = Object(error)
+  return Object.entries(results).some(([name, number]) =>
+    code === 'ERR_SQLITE_ERROR' ? (errcode & 0xff) === number : `${code}`.startsWith(`SQLITE_${name}`)
+  )
 }
 
 /** Waits for the lock of another connection. SQLite's own busy timeout would block the event loop, which that connection may need. */
@@ -106,7 +152,7 @@ async function whenUnlocked<Result>(statement: () => Result): Promise<Result> {
     try {
       return statement()
     } catch (error) {
-      if (performance.now() > endMs || !/is locked/.test(reasonOf(error))) throw error
+      if (performance.now() > endMs || !hasResult(error, { BUSY: 5, LOCKED: 6 })) throw error
     }
   }
 }

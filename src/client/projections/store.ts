@@ -16,7 +16,7 @@ export interface ProjectionStore<Transaction> {
   lock(transaction: Transaction, key: string): Awaitable<string | undefined>
   /** Inserts or replaces a checkpoint. */
   write(transaction: Transaction, key: string, checkpoint: string): unknown
-  /** Called after each handler. Throws if the transaction has ended, which stops the projection until it is rebuilt. */
+  /** Called after each handler, and after `setup`. Throws if the transaction has ended, which stops the projection until it is rebuilt. */
   check?(transaction: Transaction): void
   /**
    * Returns whose fault an error of the database is, or undefined if that depends on who has thrown it. It is called for each cause. Return
@@ -30,6 +30,6 @@ export const CHECKPOINT_COLUMNS = '(name text PRIMARY KEY, checkpoint text NOT N
 /** Some writes of a batch may have been committed without its checkpoint, so it must not be repeated. */
 export class TransactionEndedError extends Error {
   constructor(options?: { readonly cause?: unknown }) {
-    super('A handler has ended the transaction, or ignored an SQL error that did', options)
+    super('A handler or an SQL error has ended the transaction', options)
   }
 }

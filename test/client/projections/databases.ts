@@ -13,8 +13,8 @@ export const needsSqlite = { skip: Sqlite === undefined && 'this version of Node
 
 export function openSqlite(path = ':memory:'): Database {
   const db = new Sqlite(path)
-  const query = async (_: unknown, sql: string) =>
-    sql.startsWith('SELECT') ? db.prepare(sql).all() : db.exec(sql)
+  const query = async (transaction: typeof db | undefined, sql: string) =>
+    sql.startsWith('SELECT') ? db.prepare(sql).all() : (transaction ?? db).exec(sql)
   return { store: sqlite(db), serial: 'integer', query }
 }
 

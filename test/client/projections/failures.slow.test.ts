@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs'
 import { sql } from 'drizzle-orm'
 import { drizzle } from 'drizzle-orm/node-postgres'
 import { integer, pgTable } from 'drizzle-orm/pg-core'
@@ -39,25 +40,43 @@ await t.test('SQLite', needsSqlite, async t => {
   await t.test('a full disk parks nothing, and a propagated rollback or a BEGIN only its event', async t => {
     const { define, append, events, errors } = await openFixture(t, server)
     const db = openSqlite()
-    const sql = (text: string) => db.query(undefined, text)
     let failures = 0
     const running = await events.start(
-      define(db, { parkWhen }, async n => {
+      define(db, { parkWhen }, async (n, transaction) => {
+        const sql = (text: string) => db.query(transaction, text)
         if (n === 1) await sql('INSERT OR ROLLBACK INTO applied_v1 VALUES (1, 0)')
         if (n === 2) await sql('BEGIN; DELETE FROM applied_v1; COMMIT')
         if (n === 3 && failures++ < 5) await sql('INSERT INTO applied_v1 (n) VALUES (zeroblob(1000000))')
       })
     )
-    await sql('PRAGMA max_page_count = 20')
+    await db.query(undefined, 'PRAGMA max_page_count = 20')
     await running.reached(await append(4))
     t.strictSame(await applied(db), [0, 3])
     t.match(errors.join(), /within a transaction.*disk is full/)
+  })
+
+  await t.test("a trigger's message does not decide who is at fault", async t => {
+    const { define, append, events } = await openFixture(t, server)
+    const db = openSqlite()
+    const running = await events.start(define(db, { parkWhen }))
+    await execute(
+      db,
+      "CREATE TRIGGER guard BEFORE INSERT ON applied_v1 WHEN new.n = 0 BEGIN SELECT RAISE(ABORT, 'account is locked'); END"
+    )
+    await running.reached(await append(2))
+    t.strictSame(await applied(db), [1])
   })
 
   await t.test('what may have been committed is not repeated, even after a restart', async t => {
     const faults: ((sql: (text: string) => Promise<unknown>) => unknown)[] = [
       sql => sql('COMMIT'),
       sql => sql('COMMIT; BEGIN'),
+      sql => sql('COMMIT; INSERT INTO applied_v1 VALUES (1, 0)'),
+      sql => sql('COMMIT; BEGIN').then(() => sql('INSERT OR ROLLBACK INTO applied_v1 VALUES (1, 0)')),
+      sql =>
+        sql('INSERT OR ROLLBACK INTO applied_v1 VALUES (1, 0)')
+          .catch(() => sql('INSERT INTO applied_v1 (n) VALUES (0); BEGIN'))
+          .then(() => sql('INSERT OR ROLLBACK INTO applied_v1 VALUES (1, 0)')),
       sql => sql('COMMIT').then(() => Promise.reject(new Error('Bug'))),
       sql =>
         sql('INSERT OR ROLLBACK INTO applied_v1 VALUES (1, 0)').catch(() =>
@@ -68,7 +87,11 @@ await t.test('SQLite', needsSqlite, async t => {
       const { define, append, events, errors } = await openFixture(t, server)
       const db = openSqlite()
       let isBroken = true
-      const definition = define(db, { parkWhen }, () => isBroken && fault(text => db.query(undefined, text)))
+      const definition = define(
+        db,
+        { parkWhen },
+        (_, transaction) => isBroken && fault(text => db.query(transaction, text))
+      )
       const running = await events.start(definition)
       const stopped = new RegExp(
         `has stopped.*from position ${(await append(1)) - 1} on may have been committed`
@@ -141,6 +164,141 @@ await t.test('PostgreSQL', needsPostgres, async t => {
     const { client } = await db.store.transaction(client => ({ client }))
     t.throws(() => client.query(insert), /must await all of its statements/)
     t.strictSame(await applied(db), [])
+  })
+
+  await t.test('settings and roles end with their transaction, or else with their handler', async t => {
+    const { define, append, events, errors } = await openFixture(t, server)
+    const db = await openPostgres(t, database)
+    await execute(db, 'CREATE ROLE tenant')
+    const show = async (client: Pick<pg.Pool, 'query'>) => {
+      const names = ['role', 'search_path', 'work_mem', 'app.tenant']
+      const { rows } = await client.query('SELECT current_setting(unnest($1::text[]), true) AS value', [
+        names
+      ])
+      return rows.map(({ value }) => value ?? '')
+    }
+    const initial = await show(db.pool)
+    const marker = await append(3)
+    const running = await events.start(
+      define(db, {}, async (n, client) => {
+        t.strictSame(await show(client), initial)
+        if (n === 1) await client.query("SET LOCAL app.tenant = 'outer'; SET LOCAL ROLE tenant")
+        const before = await show(client)
+        await drizzle(client).transaction(async own => {
+          await own.execute(sql`SET LOCAL search_path = other; SET work_mem = '5MB'; SET ROLE tenant`)
+          await own.execute(sql`SELECT set_config(${'app.tenant'}, ${'inner'}, true)`)
+          t.strictSame(await show(client), ['tenant', 'other', '5MB', 'inner'])
+        })
+        t.strictSame(await show(client), before)
+      })
+    )
+    await running.reached(marker)
+    t.strictSame([await applied(db), errors], [range(3), []])
+    for (const settings of await Promise.all(range(3).map(() => show(db.pool))))
+      t.strictSame(settings, initial)
+  })
+
+  await t.test('overlapping transactions fail their event, but a spare ROLLBACK is harmless', async t => {
+    const { define, append, events, errors } = await openFixture(t, server)
+    const db = await openPostgres(t, database)
+    const running = await events.start(
+      define(db, { parkWhen }, async (n, client) => {
+        const run = (end: string) =>
+          client
+            .query('BEGIN')
+            .then(() => client.query(`INSERT INTO applied_v1 (n) VALUES (${10 + n})`))
+            .then(() => new Promise(resolve => client.query(end, resolve)))
+            .finally(() => client.query('ROLLBACK'))
+        await (n === 0 ? Promise.allSettled([run('COMMIT'), run('ROLLBACK')]) : run('COMMIT'))
+      })
+    )
+    await running.reached(await append(2))
+    t.strictSame(await applied(db), [1, 11])
+    t.match(errors.at(-1), /only one transaction at a time/)
+  })
+
+  await t.test('a handler cannot roll back a transaction that an earlier one has left open', async t => {
+    const { define, append, events } = await openFixture(t, server)
+    const db = await openPostgres(t, database)
+    const statements = ['BEGIN; INSERT INTO applied_v1 (n) VALUES (10)', 'ROLLBACK']
+    const marker = await append(2)
+    await (await events.start(define(db, { parkWhen }, (n, client) => client.query(statements[n]!)))).reached(
+      marker
+    )
+    t.strictSame(await applied(db), [0, 10])
+  })
+
+  await t.test('a commit that escapes the rewriting is not repeated', async t => {
+    const { define, append, events, errors } = await openFixture(t, server)
+    const db = await openPostgres(t, database)
+    const commit = 'CREATE OR REPLACE FUNCTION f() RETURNS int BEGIN ATOMIC SELECT 1; END; END'
+    await events.start(define(db, {}, (_, client) => client.query(`${commit}; SELECT 1 / 0`)))
+    await append(1)
+    await until('it has stopped', () => /may have been committed/.test(errors.join()))
+    t.strictSame(await applied(db), [0])
+  })
+
+  await t.test('a statement that can never succeed parks its event, whatever its code', async t => {
+    const { define, append, events } = await openFixture(t, server)
+    const db = await openPostgres(t, database)
+    await execute(
+      db,
+      'CREATE TABLE entries (n integer)',
+      "CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE SQLSTATE 'LG001'; END $$",
+      'CREATE CONSTRAINT TRIGGER balance AFTER INSERT ON entries INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION refuse()'
+    )
+    const faults: [string, unknown[]?][] = [
+      ["SELECT 'a\0b'"],
+      ['SELECT $1::int', range(66_000)],
+      ['INSERT INTO entries VALUES (1)'],
+      ['BEGIN; SET TRANSACTION ISOLATION LEVEL SERIALIZABLE']
+    ]
+    const running = await events.start(
+      define(db, { parkWhen }, (n, client) => faults[n] && client.query(...faults[n]))
+    )
+    await running.reached(await append(faults.length + 1))
+    t.strictSame(await applied(db), [faults.length])
+  })
+
+  await t.test('neither a stale plan nor an error that a handler has replaced parks an event', async t => {
+    const { define, append, events, errors } = await openFixture(t, server)
+    const db = await openPostgres(t, database)
+    const replace = () => Promise.reject(new Error('Cannot save'))
+    const faults: ((client: pg.PoolClient) => unknown)[] = [
+      client => client.query('TABLE missing').catch(replace),
+      client =>
+        drizzle(client)
+          .transaction(own => own.execute(sql`TABLE missing`))
+          .catch(replace)
+    ]
+    const running = await events.start(
+      define(db, { parkWhen }, async (_, client) => {
+        await faults.shift()?.(client)
+        await client.query({ name: 'all', text: 'TABLE applied_v1' })
+      })
+    )
+    await running.reached(await append(1))
+    const clients = await Promise.all(range(3).map(() => db.pool.connect()))
+    for (const client of clients)
+      await client.query({ name: 'all', text: 'TABLE applied_v1' }).finally(() => client.release())
+    await execute(db, 'ALTER TABLE applied_v1 ADD added integer')
+    await running.reached(await append(1))
+    t.strictSame(await applied(db), range(2))
+    t.match(errors.join(), /Cannot save.*"missing" does not exist.*cached plan/)
+  })
+
+  await t.test("the guide moves one projection's checkpoint to a schema", async t => {
+    const db = await openPostgres(t, database)
+    const keys = ['default/orders-v1', 'default/sales-v1']
+    await db.store.transaction(async client => {
+      await db.store.prepare(client)
+      for (const key of keys) await db.store.write(client, key, key)
+    })
+    await db.pool.query(
+      /```sql\n(.*?)```/s.exec(readFileSync('docs/how-to/build-a-read-model.md', 'utf8'))![1]!
+    )
+    const stores = [postgres(db.pool, { schema: 'myelin' }), db.store]
+    t.strictSame(await Promise.all(stores.map((store, i) => store.read(keys[i]!))), keys)
   })
 
   await t.test('an ignored error counts as what it was, and so does a wrapped one', async t => {

@@ -174,8 +174,14 @@ export async function testStore(
     await (await events.start(define(db))).reached(await append(1))
     await t.rejects(events.start(define(await create(t))), /with a different database/)
     const Added = defineEvent('Added', { schema: z.object({}) })
-    await t.rejects(events.start(define(db).on(Added, () => {})), /have changed.*Added.*Raise its version/)
-    await t.rejects(events.start(define(db, { policy: { tag: 'key' } })), /Raise its version/)
+    await t.rejects(
+      events.start(define(db).on(Added, () => {})),
+      /have changed \(added "Added"\)\. Raise its version/
+    )
+    await t.rejects(
+      events.start(define(db, { policy: { tag: 'key' } })),
+      /\(added TagSequencingPolicy key\)\. Raise its version/
+    )
     await t.rejects(events.start(define(await create(t), SEGMENTED)), /another policy than the projection/)
   })
 }
