@@ -1,12 +1,13 @@
 import assert from 'node:assert'
 import { once } from 'node:events'
+import { defaultNumber } from '../../../src/kernel/index.js'
 import { STREAM_SERVICE, StreamClient, streamProperties } from '../../support/stream-client.js'
 import { pause } from '../support/server-monitor.js'
 import { type Attack, type Target, waitAtMost } from './attack.js'
 import { CLASSIC_CONTEXT, type Fixture, PACKAGE } from './fixture.js'
 
-/** One more than a stream may park. */
-const EVENTS = 101
+const PARKED_MAX = defaultNumber('myelin.streams.parked-max')
+const EVENTS = PARKED_MAX + 1
 const HEAD = -99
 /** Quotes take two bytes each when they are stored. */
 const TEXT = '"'.repeat(1000)
@@ -58,7 +59,7 @@ export function parkingTarget(fixture: Fixture): Target {
           subscriber.open(streamId)
         })
       await waitAtMost(120_000, Promise.all(ids.map(parkAll)))
-      assert(parked > 0 && parked <= Math.min(100 * ids.length, 10_000), `${parked} events were parked`)
+      assert(parked > 0 && parked <= Math.min(PARKED_MAX * ids.length, 10_000), `${parked} events were parked`)
       // Each failure rewrites the record of its stream, which is now as large as it gets.
       const endMs = Date.now() + (kind === 'flood' ? durationMs : 0)
       for (; Date.now() < endMs; await pause(5)) for (const fail of failures.values()) fail()
