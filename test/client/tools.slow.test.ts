@@ -51,7 +51,9 @@ t.test('myelin-client works with the tools of an application', async t => {
     const bytes = files
       .map(file => statSync(join(installed, file)))
       .reduce((sum, stat) => sum + (stat.isFile() ? stat.size : 0), 0)
-    t.ok(bytes < 1_500_000, `${bytes} bytes`)
+    const mapBytes = statSync(join(installed, 'dist/client.cjs.map')).size
+    t.ok(bytes - mapBytes < 1_000_000, `${bytes - mapBytes} bytes without the source map`)
+    t.ok(mapBytes < 700_000, `${mapBytes} bytes of source map`)
     t.ok(files.includes('LICENSE'))
     for (const linter of ['publint run --strict', 'attw'])
       await t.resolves(shell(bare, `${linter} ${await packed('myelin-client')}`), linter)

@@ -93,7 +93,7 @@ t.test(
     for (const stream of STREAMS) await shows(`streams retry ${stream}`, /Retrying/)
     await append([100, 101])
     await handles(101)
-    await shows('streams list java', / 0 101 0 .* 37 java.lang.Integer e37 \S+ 1 $/)
+    await shows('streams list java', / 0 101 0 .* 37 java.lang.Integer e37 \S+ 1 by hand $/)
     await append([102])
     await handles(102)
     t.equal(rows('java').filter(number => number === 100).length, 1, 'a slow batch is handled once')
