@@ -44,7 +44,7 @@ t.test('the demo', { timeout: 300_000 }, async t => {
       applications: 'enrolment-2',
       commands: 'OpenCourse',
       queries: 'Balance',
-      streams: /fees courses Running/,
+      streams: /fees billing in courses Running/,
       'events?context=default': 'FeeCharged',
       'events?context=courses': 'student=',
       'search?context=courses&query=groupby(payloadType,count())': 'StudentEnrolled',

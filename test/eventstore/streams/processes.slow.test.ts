@@ -93,7 +93,7 @@ t.test('the dashboard shows a stream with its lag, and can modify it', withBrows
   const tab = await Tab.open(t)
   const { page } = tab
   await page.goto(`${server.url}/#streams`)
-  await tab.shows('orders default Running 1 1 7')
+  await tab.shows('orders – in default Running 1 1 7')
   await page.getByRole('link', { name: 'orders' }).click()
   stream.acknowledge(0, 1)
   await tab.shows('0 reader 1 5')
