@@ -20,7 +20,7 @@ t.test('every method in the proto files is implemented', { timeout: 300_000 }, a
   const paths = readdirSync(PROTO)
     .filter(name => name.endsWith('.proto'))
     .flatMap(methodsIn)
-  t.equal(paths.length, 104)
+  t.equal(paths.length, 105)
   const unimplemented = new Set<string>()
   await Promise.all(
     [...paths, UNKNOWN].map(async path => {
