@@ -59,7 +59,10 @@ export function parkingTarget(fixture: Fixture): Target {
           subscriber.open(streamId)
         })
       await waitAtMost(120_000, Promise.all(ids.map(parkAll)))
-      assert(parked > 0 && parked <= Math.min(PARKED_MAX * ids.length, 10_000), `${parked} events were parked`)
+      assert(
+        parked > 0 && parked <= Math.min(PARKED_MAX * ids.length, 10_000),
+        `${parked} events were parked`
+      )
       // Each failure rewrites the record of its stream, which is now as large as it gets.
       const endMs = Date.now() + (kind === 'flood' ? durationMs : 0)
       for (; Date.now() < endMs; await pause(5)) for (const fail of failures.values()) fail()
