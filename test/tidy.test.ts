@@ -29,7 +29,7 @@ t.test('sleeps and mutexes come from src/kernel/async', t => {
   for (const { file, text } of code.filter(({ file }) => !exempt.test(file))) {
     if (inlineSleep.test(text) || (text.includes('node:timers/promises') && !mayUseNodeTimers.test(file)))
       t.fail(`${file}: use sleep or yieldToEventLoop`)
-    if (promiseChain.test(text) && !file.startsWith('src/client/')) t.fail(`${file}: use Mutex`)
+    if (promiseChain.test(text) && !text.includes('class Mutex')) t.fail(`${file}: use Mutex`)
   }
   t.end()
 })

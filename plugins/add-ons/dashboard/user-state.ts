@@ -101,7 +101,7 @@ function streamStats(stream: NodeStream, { applicationOf }: ClusterStats): Strea
     ...new Set(clients.flatMap(client => applicationOf(stream.context, client) ?? []))
   ].sort()
   const failingSegments = Math.max(Number(stream.isInError), segments.filter(({ error }) => error).length)
-  const failedEvents = failingSegments + stream.parkedCount - (stream.behindCount ?? 0)
+  const failedEvents = failingSegments + stream.parkedCount - (stream.waitingCount ?? 0)
   return { ...shown, applications, errorsPerSecond, failedEvents }
 }
 

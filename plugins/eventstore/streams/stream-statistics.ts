@@ -79,8 +79,8 @@ export function streamStatistics(stores: readonly ContextStore[]): PersistentStr
     } of calls.statuses()) {
       if (streams.length === STREAMS_MAX) return streams
       segmentBudget -= segments.length
-      const failed = parked.filter(({ behind }) => behind === undefined)
-      const listed = [...failed, ...parked.filter(({ behind }) => behind !== undefined)]
+      const failed = parked.filter(hasFailed)
+      const listed = [...failed, ...parked.filter(event => !hasFailed(event))]
         .slice(0, Math.min(PARKED_PER_STREAM_MAX, parkedBudget))
         .sort((one, other) => one.token - other.token)
       parkedBudget -= listed.length
@@ -99,7 +99,7 @@ export function streamStatistics(stores: readonly ContextStore[]): PersistentStr
         ...progress,
         parkedCount: parked.length,
         retryCount: failed.filter(({ retryAtMs }) => retryAtMs !== undefined).length,
-        behindCount: parked.length - failed.length,
+        waitingCount: parked.length - failed.length,
         parked: listed,
         isInError: segments.some(({ error }) => error !== ''),
         segments:
@@ -110,6 +110,10 @@ export function streamStatistics(stores: readonly ContextStore[]): PersistentStr
     }
   }
   return streams
+}
+
+function hasFailed({ behind, isRunning, attempts }: PersistentStreamSummary['parked'][number]): boolean {
+  return behind === undefined && !(isRunning && attempts === 0)
 }
 
 function truncate(text: string): string {

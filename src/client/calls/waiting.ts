@@ -16,6 +16,23 @@ export class Monitor {
   }
 }
 
+/** Runs tasks one at a time, in call order. The kernel has one too, but the client imports nothing of the server. */
+export class Mutex {
+  #tail: Promise<unknown> = Promise.resolve()
+
+  /** Runs `task` once all earlier ones have settled, and returns its result. */
+  run<T>(task: () => T | Promise<T>): Promise<T> {
+    const result = this.#tail.then(task)
+    this.#tail = result.catch(() => {})
+    return result
+  }
+
+  /** Resolves once the tasks so far have settled. Never rejects. */
+  async idle(): Promise<void> {
+    await this.#tail
+  }
+}
+
 /** Each signal gets one event listener for all its callbacks, because Node.js warns at eleven, and adding one is slow. */
 const callbacks = new WeakMap<AbortSignal, Set<(reason: unknown) => void>>()
 

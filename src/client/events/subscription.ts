@@ -24,7 +24,8 @@ import {
 } from '../check.js'
 import { MyelinError } from '../errors.js'
 import { heldBytesOf } from '../messages.js'
-import type { SubscribeOptions } from '../types.js'
+import type { StoredEvent, SubscribeOptions } from '../types.js'
+import { BackgroundAttempts, RENEWAL_MS } from './background-attempts.js'
 import { Backlog, BacklogTotals } from './backlog.js'
 import { blame, type Party } from './blame.js'
 import { headOf, trackingHistory } from './history.js'
@@ -61,6 +62,8 @@ export interface SubscriptionHooks {
   readonly blame?: (error: unknown) => Party
   /** Returns what the server is to do with an event that has failed. Each event then has `attempts` once it has failed. */
   readonly nextAttempt?: (failure: Failure) => NextAttempt
+  /** Returns whether a slow attempt may go on in the background, while the events of other sequence keys are handled. It needs `isOneByOne`. */
+  readonly mayRunInBackground?: (event: StoredEvent) => boolean
   /** Whether the types of the filter are added to those of an existing stream. */
   readonly addsTypes?: boolean
   /** The number of segments of a new stream, unless the options set it. */
@@ -94,6 +97,9 @@ export class Subscription {
   readonly #totals = new BacklogTotals()
   /** The latest worker of each segment. A new worker waits for the previous one, so a segment's batches never overlap in this process. */
   readonly #workers = new Map<number, Promise<void>>()
+  readonly #background: BackgroundAttempts
+  /** The call that is open, if there is one. */
+  #call: Call<StreamRequest, unknown> | undefined
   /** Monotonic. It applies to all segments, because any of them may hold the locks that another one needs. */
   #contendedUntilMs = Number.NEGATIVE_INFINITY
 
@@ -110,6 +116,9 @@ export class Subscription {
     const { from = 0, segments = hooks.segments ?? 1, filter = '', batchSize = 100 } = options
     this.#batchSize = checkInteger('batchSize', batchSize, 1, 10_000)
     this.#retry = new EndlessRetry(session, this.#stop.signal)
+    this.#background = new BackgroundAttempts(session.options.clock, this.#stop.signal, position =>
+      this.#reportEnded(position)
+    )
     this.#seen = hooks.seen ?? { history: '' }
     this.#open = {
       streamId: checkName('name', name),
@@ -150,7 +159,9 @@ export class Subscription {
       if (!stop.aborted) throw error
     } finally {
       stopListening()
+      this.#stop.abort()
       await Promise.all(this.#workers.values())
+      await this.#background.close()
     }
   }
 
@@ -168,9 +179,14 @@ export class Subscription {
       if (isLeaving) return
       isLeaving = true
       for (const lease of leases.values()) this.#revoke(lease)
-      void Promise.all(this.#workers.values()).then(() => call.end())
+      // A client that only moves reports its background attempts in the next call.
+      void Promise.all([...this.#workers.values(), stop.aborted && this.#background.ended()]).then(() => {
+        if (this.#call === call) this.#call = undefined
+        call.end()
+      })
     }
     call.write({ request: { $case: 'open', value: this.#open }, ...this.#seen })
+    this.#call = call
     call.onMove(leave)
     const stopListening = onAbort([stop], leave)
     const memory = this.session.reserve()
@@ -199,6 +215,7 @@ export class Subscription {
       }
       if (isLeaving) throw new MovedError()
     } finally {
+      this.#call = undefined
       stopListening()
       memory?.close()
       for (const lease of leases.values()) this.#revoke(lease)
@@ -215,7 +232,14 @@ export class Subscription {
       segment,
       previous.then(() => this.#work(call, segment, lease)).finally(() => backlog.close())
     )
+    // The first report may have been lost with its call, or have arrived before the event was parked.
+    for (const position of this.#background.endedPositions) this.#reportEnded(position)
     return lease
+  }
+
+  /** Asks for the event of an attempt that has ended in the background. */
+  #reportEnded(position: number): void {
+    this.#call?.write({ request: { $case: 'attemptEnded', value: position } })
   }
 
   #receive(
@@ -286,7 +310,12 @@ export class Subscription {
       const slow = attempts > 0 ? undefined : clock.after(SLOW_BATCH_MS, () => report(''))
       const memory = this.session.reserve()
       try {
-        await this.handle(batch, { segment, signal, ...(memory && { memory }) })
+        if ((await this.#attempt(batch, { segment, signal, ...(memory && { memory }) })) === 'running') {
+          acknowledge()
+          report('', { nextAttempt: { afterMs: RENEWAL_MS, stopsSegment: false } })
+          await sleep(clock, PARKING_WAIT_MS, [signal]).catch(() => {})
+          continue
+        }
       } catch (error) {
         acknowledge(error instanceof StoppedAfter ? error.position : unsent)
         if (signal.aborted) continue
@@ -313,6 +342,16 @@ export class Subscription {
       backoff.reset()
       this.#retry.progressed()
     }
+  }
+
+  /** Calls the handler. Resolves with `running` if the attempt goes on in the background. */
+  async #attempt(...[batch, info]: Parameters<BatchHandler>): Promise<'running' | undefined> {
+    const event = batch[0]!
+    if (!this.hooks.mayRunInBackground?.(event)) return void (await this.handle(batch, info))
+    const id = { position: event.position, eventId: event.id, number: failedAttemptsOf(event) + 1 }
+    return this.#background.run(id, info.signal, async signal => {
+      await this.handle(batch, { ...info, signal })
+    })
   }
 
   /** Tells the server where a segment starts. Tries until the lease is revoked. */

@@ -3,6 +3,7 @@
 import { AssertionError, deepStrictEqual } from 'node:assert'
 import type { TaggedEvent } from '../../wire/generated/dcb.js'
 import type { DecideOptions, Decider } from '../api.js'
+import { Mutex } from '../calls/waiting.js'
 import { checkArray, invalid } from '../check.js'
 import { Rejection } from '../errors.js'
 import { encodeCriteria, matches } from '../events/criteria.js'
@@ -120,7 +121,7 @@ function whenRunning(
 
 /** Makes one decision at a time, so that concurrent ones see each other's events, as they do after a conflict. */
 function createDecider(log: TaggedEvent[]): Decider {
-  let previous: Promise<unknown> = Promise.resolve()
+  const decisions = new Mutex()
   const load: Decider['load'] = async states => {
     const { list, byName } = listStates(states)
     return byName(await Promise.all(list.map(state => fold(state, log)))) as never
@@ -128,7 +129,7 @@ function createDecider(log: TaggedEvent[]): Decider {
   return {
     load,
     decide(states, decide, options = {}) {
-      const appended = previous.then(async () => {
+      return decisions.run(async () => {
         const events = await encodeAll(checkArray('The result of decide', await decide(await load(states))))
         const stored = events.map(({ event }, i) => fromSequenced({ sequence: log.length + i, event }))
         const outcome = {
@@ -138,8 +139,6 @@ function createDecider(log: TaggedEvent[]): Decider {
         }
         return toDecided(outcome, options as DecideOptions) as never
       })
-      previous = appended.catch(() => {})
-      return appended
     }
   }
 }

@@ -2,18 +2,24 @@ import type { Session } from '../calls/session.js'
 import type { Party } from '../events/blame.js'
 import type { Reader } from '../events/reader.js'
 import type { RetryPolicy } from '../events/retry-policy.js'
-import type { Failure } from '../events/subscription.js'
+import type { Failure, SubscriptionHooks } from '../events/subscription.js'
 import type { Processor, RunnableProcess } from '../projections/definition.js'
 import { SubscriptionRunner } from '../projections/subscription-runner.js'
 import type { StoredEvent } from '../types.js'
+import { recordTypesOf } from './records.js'
 import { type Host, isOutage } from './steps.js'
 
-/** An effect occupies its segment while it runs, so one segment would let a slow provider hold up every entity. */
+/** Steps wait for the server or a provider most of the time, so several run at once. */
 const SEGMENTS = 8
 
 /** Runs the steps of a process on a persistent stream. */
 export class ProcessRunner extends SubscriptionRunner {
-  protected override readonly defaultSegments = SEGMENTS
+  /** Only effects and commands wait for others. If the server itself is slow, more steps at once would not help. */
+  protected override readonly hooks: SubscriptionHooks = {
+    segments: SEGMENTS,
+    mayRunInBackground: ({ type }) =>
+      this.process.effects.has(type) || type === recordTypesOf(this.process.name).commandIssued
+  }
 
   constructor(
     session: Session,

@@ -41,6 +41,7 @@ export interface Step {
 
 type NamedStates = Readonly<Record<string, State>>
 type Values = Record<string, unknown>
+type StepEvents = Awaited<ReturnType<typeof toEvents>>
 
 export interface Effect {
   readonly attempts: number
@@ -155,14 +156,12 @@ async function isStaleDeadline({ host, entity, event }: Step): Promise<boolean> 
 }
 
 /** Stores the outcome of something that has happened, whatever the states say by now. */
-async function finish({ host, entity, event }: Step, events: readonly unknown[]): Promise<void> {
-  await host.events.decide([isTaken(stepIdOf(entity, event))], ([isDone]) =>
-    isDone ? [] : (events as never[])
-  )
+async function finish({ host, entity, event }: Step, events: StepEvents): Promise<void> {
+  await host.events.decide([isTaken(stepIdOf(entity, event))], ([isDone]) => (isDone ? [] : events))
 }
 
-async function eventsOf({ host, entity, event }: Step, actions: readonly Action[]): Promise<never[]> {
-  return (await toEvents(entity, event, actions, host.clock.now())) as never[]
+function eventsOf({ host, entity, event }: Step, actions: readonly Action[]): Promise<StepEvents> {
+  return toEvents(entity, event, actions, host.clock.now())
 }
 
 function listOf(actions: Actions): readonly Action[] {

@@ -1,3 +1,4 @@
+import { Mutex } from '../calls/waiting.js'
 import { causesOf } from '../events/blame.js'
 import {
   COMMON_SETTINGS,
@@ -43,7 +44,7 @@ export class Loan<Client extends Queryable> {
   readonly #beforeHandler: Settings = new Map()
   /** Unlike a commit, releasing a savepoint keeps the effect of SET LOCAL. */
   readonly #beforeOwn: Settings = new Map()
-  #latestTask: Promise<unknown> = Promise.resolve()
+  readonly #statements = new Mutex()
 
   constructor(private readonly client: Client) {}
 
@@ -62,7 +63,7 @@ export class Loan<Client extends Queryable> {
       result = await work(lent)
     } finally {
       this.#isOver = true
-      await this.#latestTask
+      await this.#statements.idle()
     }
     if (this.#overlap) throw this.#overlap
     return result
@@ -131,14 +132,18 @@ export class Loan<Client extends Queryable> {
 
   /** What is sent for a statement depends on the outcome of those before it. */
   #inTurn<Result>(task: () => Result): Promise<Result> {
-    const result = this.#latestTask.then(task)
-    this.#latestTask = result.catch(error => {
-      if (error instanceof OverlapError) this.#overlap = error
-      if (hasState(error, IN_FAILED_TRANSACTION)) return
-      this.lastError = error
-      this.#isAborted = true
+    return this.#statements.run(async () => {
+      try {
+        return await task()
+      } catch (error) {
+        if (error instanceof OverlapError) this.#overlap = error
+        if (!hasState(error, IN_FAILED_TRANSACTION)) {
+          this.lastError = error
+          this.#isAborted = true
+        }
+        throw error
+      }
     })
-    return result
   }
 }
 

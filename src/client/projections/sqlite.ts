@@ -1,3 +1,4 @@
+import { Mutex } from '../calls/waiting.js'
 import { setTimeout } from 'node:timers/promises'
 import { reasonOf } from '../errors.js'
 import { CHECKPOINT_COLUMNS, type ProjectionStore, TransactionEndedError } from './store.js'
@@ -29,8 +30,8 @@ interface Database {
   prepare(sql: string): { get(...values: string[]): unknown; run(...values: string[]): unknown }
 }
 
-/** The latest task of each connection. A connection has one transaction at a time, so all segments and projections take turns. */
-const latestTasks = new WeakMap<Database, Promise<unknown>>()
+/** A connection has one transaction at a time, so all segments and projections take turns. */
+const mutexes = new WeakMap<Database, Mutex>()
 
 /**
  * Returns a store on a database of `node:sqlite` or `better-sqlite3`. Any other statement on that connection may become part of a batch's
@@ -41,17 +42,14 @@ export function sqlite<Db extends Database>(db: Db): ProjectionStore<Db> {
     throw new TypeError(
       'sqlite() needs a database of better-sqlite3, or of node:sqlite in Node.js 22.16 or later'
     )
-  const inTurn = <Result>(task: () => Promise<Result>) => {
-    const result = Promise.resolve(latestTasks.get(db)).then(task, task)
-    latestTasks.set(db, result)
-    return result
-  }
+  const mutex = mutexes.get(db) ?? new Mutex()
+  mutexes.set(db, mutex)
   const select = (key: string): string | undefined =>
     db.prepare("SELECT 1 FROM sqlite_master WHERE name = 'myelin_checkpoints'").get() &&
     Object(db.prepare('SELECT checkpoint FROM myelin_checkpoints WHERE name = ?').get(key)).checkpoint
   return {
     transaction: work =>
-      inTurn(async () => {
+      mutex.run(async () => {
         await whenUnlocked(() =>
           db.exec(`CREATE TABLE IF NOT EXISTS ${WITNESS} (id); DELETE FROM ${WITNESS}; BEGIN IMMEDIATE`)
         )
@@ -65,7 +63,7 @@ export function sqlite<Db extends Database>(db: Db): ProjectionStore<Db> {
         }
       }),
     prepare: () => db.exec(`CREATE TABLE IF NOT EXISTS myelin_checkpoints ${CHECKPOINT_COLUMNS}`),
-    read: key => inTurn(() => whenUnlocked(() => select(key))),
+    read: key => mutex.run(() => whenUnlocked(() => select(key))),
     lock: (_, key) => select(key),
     write: (_, key, checkpoint) =>
       db.prepare('REPLACE INTO myelin_checkpoints VALUES (?, ?)').run(key, checkpoint),

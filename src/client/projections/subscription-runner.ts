@@ -16,13 +16,14 @@ const PROJECTION_RETRY: RetryPolicy = { ...DEFAULT_RETRY, maxDelayMs: 60_000 }
 export class SubscriptionRunner extends Runner {
   protected readonly filter =
     `payloadType in [${[...this.definition.handlers.keys()].sort().map(quote).join(', ')}]`
-  protected readonly defaultSegments: number = 1
+  /** What a kind of definition adds to its subscription. */
+  protected readonly hooks: SubscriptionHooks = {}
   /** Whether the server can retry events at a set time, as of the latest `progress`. */
   #schedulesRetries = false
 
   protected async run(signal: AbortSignal, onOpen: () => void): Promise<void> {
     const handle: BatchHandler = ([event], { signal }) => this.#handleKnown(event!, signal)
-    const hooks = { onOpen, isOneByOne: true, addsTypes: true, segments: this.defaultSegments }
+    const hooks = { ...this.hooks, onOpen, isOneByOne: true, addsTypes: true }
     await this.subscribe(handle, { signal, batchSize: BATCH_SIZE }, hooks)
   }
 
@@ -122,7 +123,7 @@ export function statusOf(
   const marker = Math.min(...markers)
   const waiting = skipped.find(({ isWaiting }) => isWaiting)
   const describe = ({ token, error }: SkippedEvent) =>
-    `Event ${token} waits for a retry${error && `: ${error}`}`
+    `Event ${token} ${error ? `waits for a retry: ${error}` : 'is still being handled'}`
   const stopping = skipped.find(({ stopsSegment, token }) => stopsSegment && token < marker)
   if (stopping !== undefined) return { marker: stopping.token, reason: describe(stopping) }
   const segment = markers.indexOf(marker)

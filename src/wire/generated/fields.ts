@@ -193,7 +193,7 @@ export const messageFields = {
   'streams.SegmentError': '1 segment varint32, 2 error string, 1001 suspect myelin.Suspect, 1010 declines varint32, 1003 next_attempt myelin.NextAttempt',
   'streams.SegmentPosition': '1 segment varint32, 2 position varint64, 3 client_id string, 4 error string, 1001 suspect myelin.Suspect',
   'streams.SequencingPolicy': '1 policy_name string, 2 parameter string repeated',
-  'streams.StreamRequest': '1 open streams.Open, 2 acknowledgeProgress streams.ProgressAcknowledgement, 3 requests streams.Requests, 4 error streams.SegmentError, 1010 seek myelin.Seek, 1001 history string',
+  'streams.StreamRequest': '1 open streams.Open, 2 acknowledgeProgress streams.ProgressAcknowledgement, 3 requests streams.Requests, 4 error streams.SegmentError, 1010 seek myelin.Seek, 1011 attempt_ended varint64, 1001 history string',
   'streams.StreamSignal': '1 segment varint32, 2 event streams.PersistentStreamEvent, 3 closed varint32, 4 open streams.OpenSegment, 1001 is_retry varint32, 1002 attempts varint32, 1010 link myelin.EventLink',
   'streams.StreamStatus': '1 stream_id string, 2 stream_name string, 3 sequencing_policy streams.SequencingPolicy, 4 filter string, 5 segments streams.SegmentPosition repeated, 1001 progress myelin.StreamProgress, 1002 parked myelin.ParkedEvent repeated, 1003 owner string',
   'streams.UpdateStreamRequest': '1 stream_id string, 2 segments varint32, 3 stream_name string',
@@ -243,7 +243,7 @@ export const messageFields = {
   'myelin.StreamControlResponse': '',
   'myelin.Suspect': '1 token varint64, 2 type string, 3 id string, 4 is_isolated varint32, 5 attempts varint32',
   'myelin.NextAttempt': '1 after_ms varint64, 2 stops_segment varint32',
-  'myelin.ParkedEvent': '1 token varint64, 2 type string, 3 id string, 4 segment varint32, 5 attempts varint32, 6 error string, 7 parked_at_ms varint64, 8 is_retrying varint32, 9 retry_at_ms varint64, 10 behind varint64, 11 stops_segment varint32',
+  'myelin.ParkedEvent': '1 token varint64, 2 type string, 3 id string, 4 segment varint32, 5 attempts varint32, 6 error string, 7 parked_at_ms varint64, 8 is_retrying varint32, 9 retry_at_ms varint64, 10 behind varint64, 11 stops_segment varint32, 12 is_running varint32',
   'myelin.StreamProgress': '1 lag varint64, 2 lag_ms varint64, 3 advanced_at_ms varint64, 4 is_stalled varint32, 5 is_paused varint32',
   'myelin.HistoryReport': '1001 history string',
   'myelin.ExplicitOptions': '1 from varint32, 2 segments varint32, 3 policy varint32, 4 filter varint32'

@@ -122,7 +122,7 @@ export interface SegmentError {
   declines?:
     | boolean
     | undefined;
-  /** Set if the failure is the fault of that event. */
+  /** Set if the failure is the fault of that event. If `error` is empty, the attempt goes on without the lease, and does not count yet. */
   nextAttempt?: NextAttempt | undefined;
 }
 
@@ -146,6 +146,9 @@ export interface StreamRequest {
     | { $case: "requests"; value: Requests }
     | { $case: "error"; value: SegmentError }
     | { $case: "seek"; value: Seek }
+    | //
+    /** The token of an event whose attempt has gone on without its lease, and has now ended. The event is delivered again at once. */
+    { $case: "attemptEnded"; value: number }
     | undefined;
   /** See myelin.HistoryReport. */
   history?: string | undefined;
@@ -1253,6 +1256,9 @@ export const StreamRequest: MessageFns<StreamRequest> = {
       case "seek":
         Seek.encode(message.request.value, writer.uint32(8082).fork()).join();
         break;
+      case "attemptEnded":
+        writer.uint32(8088).int64(message.request.value);
+        break;
     }
     if (message.history !== undefined) {
       writer.uint32(8010).string(message.history);
@@ -1314,6 +1320,14 @@ export const StreamRequest: MessageFns<StreamRequest> = {
             }
 
             message.request = { $case: "seek", value: Seek.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 1011: {
+            if (tag !== 8088) {
+              break;
+            }
+
+            message.request = { $case: "attemptEnded", value: longToNumber(reader.int64()) };
             continue;
           }
           case 1001: {

@@ -116,7 +116,7 @@ export interface Suspect {
   attempts: number;
 }
 
-/** Asks the server to park a failed event and to revoke the lease. See docs/adr/0077-retries-and-processes.md. */
+/** Asks the server to park a failed or slow event and to revoke the lease. See docs/adr/0077-retries-and-processes.md. */
 export interface NextAttempt {
   /** When to deliver it again, up to seven days from now. Without this, it stays parked until an operator retries it. */
   afterMs?:
@@ -144,7 +144,11 @@ export interface ParkedEvent {
     | number
     | undefined;
   /** Whether its segment delivers no later event until it has been handled or discarded. */
-  stopsSegment?: boolean | undefined;
+  stopsSegment?:
+    | boolean
+    | undefined;
+  /** Whether a client is still working on it, while its segment goes on. */
+  isRunning?: boolean | undefined;
 }
 
 /** Unknown times are absent. */
@@ -1095,6 +1099,7 @@ function createBaseParkedEvent(): ParkedEvent {
     retryAtMs: undefined,
     behind: undefined,
     stopsSegment: undefined,
+    isRunning: undefined,
   };
 }
 
@@ -1132,6 +1137,9 @@ export const ParkedEvent: MessageFns<ParkedEvent> = {
     }
     if (message.stopsSegment !== undefined) {
       writer.uint32(88).bool(message.stopsSegment);
+    }
+    if (message.isRunning !== undefined) {
+      writer.uint32(96).bool(message.isRunning);
     }
     return writer;
   },
@@ -1235,6 +1243,14 @@ export const ParkedEvent: MessageFns<ParkedEvent> = {
             }
 
             message.stopsSegment = reader.bool();
+            continue;
+          }
+          case 12: {
+            if (tag !== 96) {
+              break;
+            }
+
+            message.isRunning = reader.bool();
             continue;
           }
         }

@@ -90,7 +90,8 @@ export function defineClinic(providers: Providers, times: { waitMs: number; retr
         return Reminded(data)
       },
       failed() {},
-      retry: { attempts: 1000 }
+      retry: { attempts: 1000 },
+      timeout: '1h'
     })
 
   const offerTo = (slot: string, [patient]: string[]) =>

@@ -18,17 +18,22 @@ const ROUNDS = process.env.CI_FULL === '1' ? 10 : 3
 const BOOKINGS_PER_STEP = 10
 const DEADLINE_MS = 120_000
 const BAD_MAILBOX = 'a0'
+/** Each attempt to reach it takes the whole timeout, and all reminders share one segment. */
+const HANGING_MAILBOX = 'a2'
+/** It is more than an attempt may take before it goes on in the background. */
+const SLOW_RESPONSE_MS = 1500
 
-/** Starts a provider that honours idempotency keys. It fails one call in four, half of them after it has done the work. */
+/** Starts a provider that honours idempotency keys. It fails one call in four, half of them after it has done the work, and is slow in some. */
 async function startProviders(t: Test) {
   const done = new Map<string, string>()
   let onCharge: ((pid: number) => void) | undefined
   const server = createServer(({ url = '' }, response) => {
     const [, action, appointment, key, pid] = url.split('/')
+    if (action === 'mail' && appointment === HANGING_MAILBOX) return
     const luck = action === 'mail' && appointment === BAD_MAILBOX ? 0 : randomInt(8)
     if (luck > 0) done.set(key!, `${action} ${appointment}`)
     if (luck > 0 && action === 'charge') onCharge?.(Number(pid))
-    response.writeHead(luck > 1 ? 200 : 503).end()
+    setTimeout(() => response.writeHead(luck > 1 ? 200 : 503).end(), randomInt(10) === 0 ? SLOW_RESPONSE_MS : 0)
   })
   await once(server.listen(0, '127.0.0.1'), 'listening')
   t.teardown(() => server.close().closeAllConnections())
@@ -110,11 +115,11 @@ t.test(
         .map(({ data }) => data.appointment ?? data.slot!)
         .sort()
     const kept = booked.filter(appointment => !cancelled.includes(appointment)).sort()
-    const reachable = kept.filter(appointment => appointment !== BAD_MAILBOX)
+    const reachable = kept.filter(appointment => ![BAD_MAILBOX, HANGING_MAILBOX].includes(appointment))
     const isSettled = async () => {
       const reminded = await stored(clinic.Reminded)
       return (
-        reachable.every(each => reminded.includes(each)) &&
+        [...reachable, ...providers.carriedOut('mail')].every(each => reminded.includes(each)) &&
         (await stored(clinic.OfferExpired)).length >= 2 * cancelled.length
       )
     }

@@ -20,6 +20,11 @@ import * as clinic from './clinic-model.js'
 const { Booked, Cancelled, Captured, ChargeFailed, ReminderDue, Reminded, Waitlisted } = clinic
 const BY_APPOINTMENT = { policy: { tag: 'appointment' } } as const
 const bookingOf = (appointment: string) => ({ appointment, slot: 's' })
+const MailRequested = defineEvent('MailRequested', {
+  schema: z.object({ appointment: z.string(), to: z.string() }),
+  tags: ({ appointment }) => ({ appointment }),
+  personal: { appointment: ['to'] }
+})
 
 async function open(t: Test) {
   const server = await testServer(t, { dcb: true })
@@ -201,11 +206,6 @@ t.test('a command keeps its id until it is answered, and a rejection comes back 
 
 t.test('an erasure reaches a request that waits for a retry, and its error', async t => {
   const { server, events } = await open(t)
-  const MailRequested = defineEvent('MailRequested', {
-    schema: z.object({ appointment: z.string(), to: z.string() }),
-    tags: ({ appointment }) => ({ appointment }),
-    personal: { appointment: ['to'] }
-  })
   const addresses: string[] = []
   const process = defineProcess('mail', { tag: 'appointment', retry: { delay: '1h' } })
     .on(Booked, (_, { id }) => deadline(ReminderDue({ appointment: id }), { after: '9d' }))
@@ -290,6 +290,116 @@ t.test('an effect whose result cannot be stored is parked instead of being repea
   await server.clock.advance('1d')
   t.equal(runs, 1)
   t.match(await server.run('streams', 'list', 'payments'), /by hand .*its outcome cannot be stored/)
+})
+
+t.test('an effect that hangs holds up only its own entity, and runs once', async t => {
+  const { server, events, errors, typesOf } = await open(t)
+  const [started, answered] = [gate(), gate()]
+  const calls: string[] = []
+  const running = await events.start(
+    defineProcess('payments', { tag: 'appointment', segments: 1 })
+      .effect(Booked, {
+        async run({ appointment }, { signal }) {
+          calls.push(appointment)
+          started.open()
+          if (appointment === 'slow') await answered.opened
+          signal.throwIfAborted()
+          return Captured({ appointment })
+        },
+        failed() {},
+        timeout: '1h'
+      })
+      .on(Cancelled, (_, { id }) => Reminded({ appointment: id }))
+  )
+  const slow = await events.append([Booked(bookingOf('slow')), Cancelled(bookingOf('slow'))])
+  await started.opened
+  await running.reached((await events.append([Booked(bookingOf('other'))])).marker)
+  t.same(await typesOf('other'), ['Booked', 'Captured'])
+  await t.rejects(running.reached(slow.marker, { timeout: 300 }), /Event 0 is still being handled/)
+  t.match(await server.run('streams', 'list', 'payments'), /\n0 .* 0 +running *\n1 .* after 0/)
+  t.notMatch(await server.run('streams'), /failing/)
+  await t.rejects(server.run('streams', 'skip', 'payments', '--yes'), /not known to be stuck/)
+
+  await server.run('streams', 'retry', 'payments')
+  await running.reached((await events.append([Booked(bookingOf('third'))])).marker)
+  answered.open()
+  await server.clock.advance(0)
+  t.same(await typesOf('slow'), ['Booked', 'Cancelled', 'Captured', 'Reminded'])
+  t.same([calls, errors], [['slow', 'other', 'third'], []])
+})
+
+t.test('attempts that time out in the background count, and end in `failed`', async t => {
+  const { server, events, typesOf } = await open(t)
+  const attempts: number[] = []
+  await events.start(
+    defineProcess('payments', { tag: 'appointment' }).effect(Booked, {
+      run: (_, { attempt }) => new Promise(() => attempts.push(attempt)),
+      failed: ({ appointment }) => ChargeFailed({ appointment }),
+      timeout: 1500,
+      retry: { attempts: 3, delay: '1h' }
+    })
+  )
+  await events.append([Booked(bookingOf('a'))])
+  await server.clock.advance('1d')
+  t.same(
+    [attempts, await typesOf('a')],
+    [
+      [1, 2, 3],
+      ['Booked', 'ChargeFailed']
+    ]
+  )
+})
+
+t.test('the error of an effect that was running during an erasure is not stored', async t => {
+  const { server, events } = await open(t)
+  let refused = gate()
+  const process = defineProcess('mail', { tag: 'appointment', retry: { delay: '1h' } }).effect(
+    MailRequested,
+    {
+      run: ({ to }) => refused.opened.then(() => Promise.reject(new Error(`No mailbox ${to}`))),
+      failed() {}
+    }
+  )
+  const list = () => server.run('streams', 'list', 'mail')
+  const runsInBackground = () =>
+    until('it runs in the background', async () => /\d +running/.test(await list()))
+  await events.start(process)
+  await events.append([MailRequested({ appointment: 'a', to: 'ada@example.com' })])
+  await runsInBackground()
+  await events.erase({ appointment: 'a' }, [MailRequested, process])
+  refused.open()
+  await server.clock.advance(0)
+  t.match(await list(), /MailRequested .* 1 .*text removed by an erasure/)
+
+  refused = gate()
+  await server.run('streams', 'retry', 'mail')
+  await runsInBackground()
+  refused.open()
+  await server.clock.advance(0)
+  t.match(await list(), /No mailbox erased@example.invalid/, 'that of the next attempt is')
+})
+
+t.test('a shutdown also waits for an effect in the background', async t => {
+  const { server, events, connect, typesOf } = await open(t)
+  let runs = 0
+  const process = defineProcess('payments', { tag: 'appointment' }).effect(Booked, {
+    async run({ appointment }, { signal }) {
+      runs++
+      await new Promise(resolve => signal.addEventListener('abort', resolve))
+      return Captured({ appointment })
+    },
+    failed() {}
+  })
+  const leaving = connect()
+  await leaving.events.start(process)
+  await events.append([Booked(bookingOf('a'))])
+  await until('it runs in the background', async () =>
+    /\d +running/.test(await server.run('streams', 'list', 'payments'))
+  )
+  await leaving.close()
+  t.same(await typesOf('a'), ['Booked', 'Captured'])
+  await (await events.start(process)).reached()
+  t.equal(runs, 1)
 })
 
 t.test('a shutdown waits for a running effect, and stores its result', async t => {

@@ -18,11 +18,28 @@ async function open(options: Partial<StreamOptions> = {}, featureVersion?: numbe
 }
 
 /** Fails on an event, and returns the tokens that the next lease delivers. */
-async function fail(client: StreamClient, token: number, afterMs?: number, stopsSegment = false) {
-  client.fail(0, token, 'boom', { afterMs, stopsSegment })
+async function fail(
+  client: StreamClient,
+  token: number,
+  afterMs?: number,
+  stopsSegment = false,
+  error = 'boom'
+) {
+  client.fail(0, token, error, { afterMs, stopsSegment })
   await runPendingWork()
   client.events.length = 0
   client.releaseClosed()
+  await runPendingWork()
+  return client.tokens
+}
+
+/** Reports that an attempt goes on in the background, and returns the tokens that the next lease delivers. */
+function runOn(client: StreamClient, token: number) {
+  return fail(client, token, HOUR_MS, false, '')
+}
+
+async function endAttempt(client: StreamClient, token: number): Promise<number[]> {
+  client.send({ $case: 'attemptEnded', value: token })
   await runPendingWork()
   return client.tokens
 }
@@ -102,6 +119,36 @@ t.test('a retry that ends without a word does not count, and does not park the e
   t.match(await parkedOf(fixture), [{ token: 3, attempts: 1, isRetrying: true }])
   await fixture.pass(10_000)
   t.same(await drain(next), [3, 13, 23])
+})
+
+t.test('a slow attempt holds up only its key, and counts only once it has failed', async t => {
+  const { fixture, client } = await open()
+  t.same(await runOn(client, 3), except(4, 13, 23))
+  await drain(client)
+  t.match(await parkedOf(fixture), [{ token: 3, attempts: 0, error: '', isRunning: true }, { behind: 3 }, {}])
+  t.equal(await findings(fixture), '')
+  await fixture.pass(HOUR_MS)
+  t.same(await runOn(client, 3), [], 'it can be renewed')
+
+  t.same(await endAttempt(client, 3), [3])
+  await fail(client, 3, 1000)
+  t.match(await parkedOf(fixture), [{ token: 3, attempts: 1, error: 'boom', isRunning: undefined }])
+  t.same(await endAttempt(client, 3), [], 'a late report does not shorten the backoff')
+
+  await fixture.pass(1000)
+  await runOn(client, 3)
+  t.match(await parkedOf(fixture), [{ token: 3, attempts: 1, error: 'boom', isRunning: true }])
+  await endAttempt(client, 3)
+  t.same(await drain(client), [3, 13, 23])
+  t.same(await parkedOf(fixture), [])
+})
+
+t.test('at the limit, a slow attempt keeps its segment', async t => {
+  const { fixture, client } = await open({ parkedMax: 3 })
+  await runOn(client, 3)
+  t.same(await runOn(client, 4), [])
+  t.match(await parkedOf(fixture), { length: 3 })
+  t.match(fixture.segments, [{ error: '' }])
 })
 
 t.test('the key of a parked event waits for an operator', async t => {
@@ -191,14 +238,15 @@ t.test('until all nodes are upgraded, a failed event stays with its client', asy
 t.test('whatever fails, each event is handled once, and in the order of its key', async t => {
   const step = fc.oneof(
     { weight: 20, arbitrary: fc.constantFrom('handle') },
-    { weight: 8, arbitrary: fc.constantFrom('fail', 'fail', 'park', 'stop') },
-    { weight: 5, arbitrary: fc.constantFrom('wait', 'append', 'retry', 'resize', 'reconnect') }
+    { weight: 8, arbitrary: fc.constantFrom('fail', 'fail', 'park', 'stop', 'slow', 'slow') },
+    { weight: 5, arbitrary: fc.constantFrom('wait', 'append', 'retry', 'resize', 'reconnect', 'end') }
   )
   const run = async (steps: string[], parkedMax: number) => {
     const fixture = await StreamFixture.open({ segments: 2 }, { parkedMax })
     await fixture.append(25)
     let client = await fixture.connect({ ...ORDERED, permits: 10_000 })
     const handled: number[] = []
+    const slow: number[] = []
     const settle = async () => {
       for (let isQuiet = false; !isQuiet; client.releaseClosed()) {
         await runPendingWork(20)
@@ -212,6 +260,7 @@ t.test('whatever fails, each event is handled once, and in the order of its key'
       if (action === 'wait') await fixture.pass(1000)
       else if (action === 'append') await fixture.append(7)
       else if (action === 'retry') await change(fixture, { $case: 'retry', value: -1 })
+      else if (action === 'end') for (const token of slow.splice(0)) await endAttempt(client, token)
       else if (action === 'resize')
         await fixture.streams.update('s', { name: '', segments: (fixture.segments.length % 3) + 1 })
       else if (action === 'reconnect') {
@@ -222,7 +271,8 @@ t.test('whatever fails, each event is handled once, and in the order of its key'
         client.acknowledge(event.segment, event.token)
       } else if (event !== undefined) {
         const next = { afterMs: action === 'park' ? undefined : 1500, stopsSegment: action === 'stop' }
-        client.fail(event.segment, event.token, 'boom', next)
+        if (action === 'slow') slow.push(event.token)
+        client.fail(event.segment, event.token, action === 'slow' ? '' : 'boom', next)
       }
       await settle()
     }

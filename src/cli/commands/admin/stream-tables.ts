@@ -51,7 +51,7 @@ export function streamDetails(stream: StreamStatus, head: number | undefined): s
     event.type,
     event.id,
     new Date(event.parkedAtMs).toISOString(),
-    event.attempts || (event.behind === undefined ? '?' : 0),
+    event.attempts || (event.behind === undefined && !event.isRunning ? '?' : 0),
     nextAttemptOf(event),
     event.error
   ])
@@ -62,8 +62,14 @@ export function streamDetails(stream: StreamStatus, head: number | undefined): s
   )
 }
 
-function nextAttemptOf({ isRetrying, behind, retryAtMs }: ParkedEvent): string {
+/** Returns whether a parked event has failed, and is retried by its client's policy. */
+export function isFailing({ retryAtMs, isRunning, attempts }: ParkedEvent): boolean {
+  return isRunning ? attempts > 0 : retryAtMs !== undefined
+}
+
+function nextAttemptOf({ isRetrying, isRunning, behind, retryAtMs }: ParkedEvent): string {
   if (!isRetrying) return 'by hand'
+  if (isRunning) return 'running'
   if (behind !== undefined) return `after ${behind}`
   return retryAtMs === undefined ? 'now' : new Date(retryAtMs).toISOString()
 }
@@ -86,7 +92,7 @@ function section(headings: readonly string[], rows: readonly unknown[][]): strin
 function stateOf({ segments, progress, parked }: StreamStatus): string {
   if (progress?.isPaused) return 'paused'
   if (segments.some(({ error }) => error !== '')) return 'failing'
-  if (parked.some(({ retryAtMs, stopsSegment }) => retryAtMs !== undefined || stopsSegment)) return 'failing'
+  if (parked.some(event => isFailing(event) || event.stopsSegment)) return 'failing'
   if (segments.every(({ clientId }) => clientId === '')) return 'no client'
   return progress?.isStalled ? 'stalled' : 'running'
 }

@@ -5,7 +5,7 @@ import type { AdminCommand } from '../../cli-command.js'
 import { type ParsedArguments, parseTimeOrAge, UsageError } from '../../options.js'
 import { GRPC_OPTION, loadRpcs, responsesOf } from './grpc-connection.js'
 import { confirmName } from './prompts.js'
-import { lagOf, streamDetails, streamTable } from './stream-tables.js'
+import { isFailing, lagOf, streamDetails, streamTable } from './stream-tables.js'
 import { byName } from './table.js'
 
 const USAGE =
@@ -175,7 +175,7 @@ function parsePosition(to: string) {
 function skip(args: ParsedArguments, wanted: number | undefined): Change {
   return async (client, { streamId, segments, parked }) => {
     const waiting = parked
-      .filter(({ retryAtMs }) => retryAtMs !== undefined)
+      .filter(isFailing)
       .map(event => ({ segment: event.segment, suspect: { ...event, isIsolated: true } }))
     const stuck = [...segments, ...waiting].filter(
       ({ suspect }) => suspect && suspect.token === (wanted ?? suspect.token)

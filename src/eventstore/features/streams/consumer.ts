@@ -35,7 +35,7 @@ interface JoinedStream {
   readonly clock: Clock
   readonly leases: ReadonlyMap<number, Lease>
   readonly progress: Pick<ProgressWriter, 'report' | 'reportSeek' | 'reportStall' | 'flush'>
-  readonly retries: Pick<RetryScheduler, 'parkFailed'>
+  readonly retries: Pick<RetryScheduler, 'parkSuspect' | 'attemptEnded'>
   wake(): void
   advanced(): void
   reconcile(): void
@@ -136,23 +136,32 @@ export class Consumer implements LeaseHolder {
     }
   }
 
-  /** An empty `error` clears the previous one or, with a `suspect`, means that the batch is taking long. */
+  /**
+   * An empty `error` clears the previous one or, with a `suspect`, means that the batch is taking long. With `next`, the event is parked,
+   * whether it has failed or is taking long.
+   */
   reportError(segment: number, error: string, suspect?: Suspect, next?: NextAttempt): void {
     const lease = this.#leaseOf(segment)
     if (lease === undefined) return
     const { progress } = this.delivery
     if (suspect !== undefined) lease.nameSuspect(suspect, error !== '')
-    if (lease.isRetrying && error !== '') {
-      lease.retry!.error ??= retainedText(error, PARKED_ERROR_BYTES_MAX)
+    if (lease.isRetrying && (error !== '' || next !== undefined)) {
+      if (error !== '') lease.retry!.error ??= retainedText(error, PARKED_ERROR_BYTES_MAX)
       lease.retry!.next ??= next
+      lease.retry!.isRunning ??= error === ''
       this.delivery.revoke(lease)
     } else if (error !== '' && lease.acknowledgedToken < lease.sentBeforeErasureToken) {
       // The text may quote erased content. The next lease delivers the event as it is now.
       progress.reportStall(lease, ERASED_TEXT)
       this.delivery.revoke(lease)
     } else if (error === '' && suspect === undefined) progress.report(lease, lease.reportedToken, '')
-    else if (error !== '' && next !== undefined) void this.#park(lease, error, next)
+    else if (next !== undefined) void this.#park(lease, error, next)
     else progress.reportStall(lease, error || undefined)
+  }
+
+  /** Called when an attempt that has gone on without its lease has ended. */
+  attemptEnded(token: number): void {
+    if (!this.isDisconnected) this.delivery.retries.attemptEnded(token)
   }
 
   /** Offers the client's segments to the others, which may run a release that can handle their events. */
@@ -170,10 +179,10 @@ export class Consumer implements LeaseHolder {
     if (lease.isParking) return
     const token = lease.suspect?.token
     lease.isParking = true
-    const isParked = await this.delivery.retries.parkFailed(lease, error, next).catch(() => false)
+    const isParked = await this.delivery.retries.parkSuspect(lease, error, next).catch(() => false)
     lease.isParking = isParked
-    if (!isParked && this.#leaseOf(lease.segment) === lease && lease.suspect?.token === token)
-      this.reportError(lease.segment, error)
+    const isCurrent = this.#leaseOf(lease.segment) === lease && lease.suspect?.token === token
+    if (!isParked && isCurrent && error !== '') this.reportError(lease.segment, error)
   }
 
   /** Resumes delivery after backpressure has cleared. */

@@ -119,7 +119,9 @@ export class DeliveryManager implements StreamDeliveryDeps {
   wake(): { busyId: string | undefined; nextDueMs: number } {
     const deliveries = [...this.#byId.values()].flatMap(delivery => {
       const record = this.state.current.records.get(delivery.id)
-      return record?.definition.keepsOrder ? { isBusy: delivery.isBusy(record), delivery } : []
+      if (!record?.definition.keepsOrder || delivery.clients === 0 || record.isPaused) return []
+      delivery.checkRetries()
+      return { isBusy: delivery.isBusy(record), delivery }
     })
     return {
       busyId: deliveries.find(({ isBusy }) => isBusy)?.delivery.id,

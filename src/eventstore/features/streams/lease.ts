@@ -53,6 +53,8 @@ export class Lease {
         sentAtMs?: number
         error?: string
         next?: NextAttempt | undefined
+        /** Whether the attempt goes on without the lease. */
+        isRunning?: boolean
       }
     | undefined
   /** The event before which the segment has stopped, because of a parked event; see `ParkedQueue.treatmentOf`. */

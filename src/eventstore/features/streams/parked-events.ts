@@ -93,7 +93,7 @@ export function changeParked(
     )
   const isChosen = (event: ParkedEvent) => token === ALL || event.token === token
   if (kind === 'retry') {
-    const retried = (event: ParkedEvent) => rescheduled(event, true, { stopsSegment: event.stopsSegment })
+    const retried = (event: ParkedEvent) => rescheduled(event, true, { ...event, retryAtMs: undefined })
     return { ...record, parked: record.parked?.map(event => (isChosen(event) ? retried(event) : event)) }
   }
   // An event that has not failed yet, or whose client has not given up, is discarded only by name.

@@ -97,7 +97,11 @@ export class ProgressWriter {
     this.#append(`${parked.token}/parked`, { generation, segment, position: -1, parked })
   }
 
-  reportRetry({ generation, segment }: Lease, token: number, outcome: RetryOutcome): void {
+  reportRetry(
+    { generation, segment }: Pick<Lease, 'generation' | 'segment'>,
+    token: number,
+    outcome: RetryOutcome
+  ): void {
     this.#pending.set(`${token}`, { generation, segment, position: -1, retry: { token, ...outcome } })
     this.#scheduleWrite()
   }
@@ -107,9 +111,9 @@ export class ProgressWriter {
     for (const [key, progress] of this.#pending) {
       const { error, parked, retry } = progress
       if (error) this.#pending.set(key, { ...progress, error: ERASED_TEXT })
-      else if (parked?.error)
+      else if (parked?.error || parked?.isRunning)
         this.#pending.set(key, { ...progress, parked: { ...parked, error: ERASED_TEXT } })
-      else if (retry?.kind === 'failed' && retry.error)
+      else if (retry?.kind === 'failed' && (retry.error || retry.isRunning))
         this.#pending.set(key, { ...progress, retry: { ...retry, error: ERASED_TEXT } })
     }
   }

@@ -5,7 +5,7 @@ import { FeedReader, type FeedReaderDeps } from './feed-reader.js'
 import type { Lease } from './lease.js'
 import { ParkedQueue } from './parked-queue.js'
 import type { ProgressWriter, ProgressWriterDeps } from './progress-writer.js'
-import { PARKED_ERROR_BYTES_MAX, retainedText } from './retained-text.js'
+import { ERASED_TEXT, PARKED_ERROR_BYTES_MAX, retainedText } from './retained-text.js'
 import { sampleIntervalMs } from './stream-options.js'
 import {
   RETRY_FEATURE_VERSION,
@@ -107,10 +107,10 @@ export class RetryScheduler {
   }
 
   /**
-   * Parks the event on which a lease has failed, and revokes the lease, so that its client drops the later events. Resolves with false if
-   * that is not possible. The client then repeats the event by itself.
+   * Parks the event on which a lease has failed, or is still working if `error` is empty, and revokes the lease, so that its client drops the
+   * later events. Resolves with false if that is not possible. The client then holds on to the event.
    */
-  async parkFailed(lease: Lease, error: string, next: NextAttempt): Promise<boolean> {
+  async parkSuspect(lease: Lease, error: string, next: NextAttempt): Promise<boolean> {
     const { suspect, segment, consumer } = lease
     const record = this.#record
     if (!record || !suspect?.isIsolated || this.deps.store.featureVersion < RETRY_FEATURE_VERSION)
@@ -121,8 +121,11 @@ export class RetryScheduler {
     const keyHash = await readKeyHash(record.definition, this.deps.options.selector, token, read, requester)
     const isCurrent = this.stream.leases.get(segment) === lease && lease.suspect?.token === token
     const isErased = token <= lease.sentBeforeErasureToken
-    if (keyHash === undefined || !isCurrent || isErased || this.room <= -STALLS_MAX) return false
-    const schedule = this.#scheduleOf(next)
+    const isRunning = error === ''
+    // Only failed events may exceed the limit, because that stops the stream.
+    const isFull = this.room <= (isRunning ? 0 : -STALLS_MAX)
+    if (keyHash === undefined || !isCurrent || isErased || isFull) return false
+    const schedule = this.#scheduleOf(next, isRunning)
     this.stream.progress.reportParked(lease, {
       ...{ token, type, id, segment, attempts, keyHash, ...schedule },
       error: retainedText(error, PARKED_ERROR_BYTES_MAX),
@@ -134,27 +137,55 @@ export class RetryScheduler {
     return true
   }
 
+  /** Makes a running event due, so that its client can report the outcome. Any other event is left as it is. */
+  attemptEnded(token: number): void {
+    const { queue } = this
+    const event = queue.get(token)
+    const nowMs = this.#clock.now()
+    if (!event?.isRunning || (event.retryAtMs ?? 0) <= nowMs) return
+    const { error, attempts, stopsSegment } = event
+    const schedule = { retryAtMs: nowMs, stopsSegment, isRunning: true }
+    const place = { generation: this.#record!.generation, segment: queue.segmentOf(event) }
+    this.stream.progress.reportRetry(place, token, { kind: 'failed', error, attempts, ...schedule })
+    this.stream.reconcile()
+  }
+
   /** Returns the outcome of a retry whose lease has ended without an acknowledgement. */
-  failureOf({ token, error, attempts, next }: NonNullable<Lease['retry']>): RetryOutcome {
+  failureOf(retry: NonNullable<Lease['retry']>): RetryOutcome {
+    const { token, attempts, next, isRunning = false } = retry
     const event = this.queue.get(token)
-    if (event?.keyHash === undefined) return { kind: 'failed', error }
+    if (event?.keyHash === undefined) return { kind: 'failed', error: retry.error }
+    const error = errorAfter(retry, event)
     if (next !== undefined)
-      return { kind: 'failed', error, attempts: attempts + 1, ...this.#scheduleOf(next) }
+      return {
+        kind: 'failed',
+        error,
+        attempts: attempts + Number(!isRunning),
+        ...this.#scheduleOf(next, isRunning)
+      }
     // The event may be innocent, so this attempt does not count. It may also have crashed its client, so others get their turn first.
     const retryAtMs = this.#clock.now() + sampleIntervalMs(this.deps.options)
-    return { kind: 'failed', error, attempts, retryAtMs, stopsSegment: event.stopsSegment }
+    return {
+      kind: 'failed',
+      error,
+      attempts,
+      retryAtMs,
+      stopsSegment: event.stopsSegment,
+      isRunning: event.isRunning
+    }
   }
 
   stop(): void {
     this.#nextCheck.stop()
   }
 
-  #scheduleOf({ afterMs, stopsSegment }: NextAttempt) {
+  #scheduleOf({ afterMs, stopsSegment }: NextAttempt, isRunning: boolean) {
     return {
       ...(afterMs !== undefined && {
         retryAtMs: this.#clock.now() + Math.min(Math.max(afterMs, 0), DELAY_MS_MAX)
       }),
-      ...(stopsSegment && { stopsSegment })
+      ...(stopsSegment && { stopsSegment }),
+      ...(isRunning && afterMs !== undefined && { isRunning })
     }
   }
 
@@ -168,6 +199,19 @@ export class RetryScheduler {
     if (lease.awaitsSeek || token >= lease.nextToken) return false
     return lease.hasRead || lease.nextToken > this.deps.store.lastToken()
   }
+}
+
+/**
+ * Returns the error to store after a retry, or undefined to keep the event's. On a running event, `ERASED_TEXT` means that the attempt began
+ * before an erasure, so its error may quote what has been erased. An attempt that has begun since must not inherit that mark.
+ */
+function errorAfter(
+  { error, isRunning }: NonNullable<Lease['retry']>,
+  event: ParkedEvent
+): string | undefined {
+  if (event.error !== ERASED_TEXT) return error
+  if (event.isRunning) return ERASED_TEXT
+  return isRunning ? (error ?? '') : error
 }
 
 function isDueEarlier({ retryAtMs = 0 }: ParkedEvent, other: ParkedEvent | undefined): boolean {

@@ -202,11 +202,15 @@ export class StreamDelivery {
     return lease?.generation === generation ? lease : undefined
   }
 
-  /** Returns whether a client has events that it can handle now, or is about to get some. A failing segment has none. */
-  isBusy(record: StreamRecord): boolean {
-    if (this.clients === 0 || record.isPaused) return false
+  /** Hands out the retries that are due. */
+  checkRetries(): void {
     this.retries.assign()
     this.wake()
+  }
+
+  /** Returns whether a client has events that it can handle now, or is about to get some. A failing segment has none. */
+  isBusy(record: StreamRecord): boolean {
+    if (this.retries.parked.some(({ isRunning }) => isRunning)) return true
     return record.positions.some((_, segment) => {
       const lease = this.leaseOf(record, segment)
       if (record.errors[segment]) return false
@@ -299,9 +303,7 @@ export class StreamDelivery {
       this.leases.set(segment, this.#newLease(owner, segment, record))
       owner.send(encodeMessage(StreamSignal, { segment, type: { $case: 'open', value: {} } }))
     }
-    if (record.parked === undefined) return
-    this.retries.assign()
-    this.wake()
+    if (record.parked !== undefined) this.checkRetries()
   }
 
   /** After a stall, events are sent one at a time to find the cause. That is limited in time, because the cause may have been an outage. */

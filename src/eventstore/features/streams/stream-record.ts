@@ -75,6 +75,7 @@ export interface Stall {
 export type RetryOutcome =
   | { readonly kind: 'handled' }
   | ({
+      /** The event stays parked. */
       readonly kind: 'failed'
       readonly error?: string | undefined
       readonly attempts?: number
@@ -82,7 +83,7 @@ export type RetryOutcome =
   | { readonly kind: 'moved'; readonly segment: number; readonly keyHash?: number }
 
 /** When a parked event is retried, and what waits for that. */
-type RetrySchedule = Pick<ParkedEvent, 'retryAtMs' | 'stopsSegment'>
+type RetrySchedule = Pick<ParkedEvent, 'retryAtMs' | 'stopsSegment' | 'isRunning'>
 
 /** A position update for one segment. Stored as JSON in log entries. */
 export interface SegmentProgress {
@@ -192,22 +193,26 @@ function withRetryOutcome(
 
 /** Returns the event with another schedule. It has no undefined members, so that it equals the one that a restart loads. */
 export function rescheduled(
-  { retryAtMs: _at, stopsSegment: _stops, ...event }: ParkedEvent,
+  { retryAtMs: _at, stopsSegment: _stops, isRunning: _running, ...event }: ParkedEvent,
   isRetrying: boolean,
-  { retryAtMs, stopsSegment }: RetrySchedule
+  { retryAtMs, stopsSegment, isRunning }: RetrySchedule
 ): ParkedEvent {
   return {
     ...event,
     isRetrying,
     ...(retryAtMs !== undefined && { retryAtMs }),
-    ...(stopsSegment && { stopsSegment })
+    ...(stopsSegment && { stopsSegment }),
+    ...(isRunning && { isRunning })
   }
 }
 
-/** Returns the record with `text` in place of the errors about events before a token. Returns the same object if there are none. */
+/**
+ * Returns the record with `text` in place of the errors about events before a token. An event that is running gets it too, in place of the error
+ * that may follow. Returns the same object if there are none.
+ */
 export function withErrorsReplaced(record: StreamRecord, beforeToken: number, text: string): StreamRecord {
-  const isAffected = ({ token, error }: { token: number; error: string }) =>
-    token < beforeToken && error !== '' && error !== text
+  const isAffected = ({ token, error, isRunning }: Pick<ParkedEvent, 'token' | 'error' | 'isRunning'>) =>
+    token < beforeToken && (error !== '' || isRunning) && error !== text
   const segments = Object.keys(record.errors).filter(segment =>
     isAffected({ token: record.positions[+segment]! + 1, error: record.errors[+segment]! })
   )

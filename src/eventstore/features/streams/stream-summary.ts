@@ -30,6 +30,8 @@ export interface ParkedEvent extends EventLabel {
   readonly keyHash?: number | undefined
   /** Whether all later events of its segment wait for it, and not only those of its sequence key. */
   readonly stopsSegment?: boolean | undefined
+  /** Whether a client is working on it without a lease, or has yet to report the outcome. `attempts` does not include that attempt. */
+  readonly isRunning?: boolean | undefined
 }
 
 export interface ParkedStatus extends Omit<ParkedEvent, 'keyHash'> {
@@ -77,8 +79,8 @@ export interface PersistentStreamSummary extends StreamProgress {
   readonly parkedCount: number
   /** How many of the parked events have failed and will be retried at a set time. Absent in release 0.5. */
   readonly retryCount?: number
-  /** How many of the parked events wait behind another. Absent in release 0.5. */
-  readonly behindCount?: number
+  /** How many of the parked events have not failed, but wait behind another or for a slow first attempt. Absent in release 0.5. */
+  readonly waitingCount?: number
   /** A few of the parked events, by token. Those that wait behind another are the first to be left out. */
   readonly parked: readonly ParkedStatus[]
 }

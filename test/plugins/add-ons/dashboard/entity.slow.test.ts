@@ -89,7 +89,7 @@ t.test("the events that wait behind one entity's failure do not hide another's",
     (await (await fetch(`${server.url}/internal/dashboard/state?details=true`)).json()) as State
   await until('all are parked', async () => (await read()).streams[0]?.parkedCount === 26)
   const { streams, details } = await read()
-  t.match(streams, [{ failedEvents: 2, retryCount: 2, behindCount: 24, errorCount: 2 }])
+  t.match(streams, [{ failedEvents: 2, retryCount: 2, waitingCount: 24, errorCount: 2 }])
   t.same(
     details!.streams[0]!.parked.map(({ token }) => token),
     [...range(19), 25]

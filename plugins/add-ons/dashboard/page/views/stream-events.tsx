@@ -119,9 +119,11 @@ export function UnhandledTable({ title, rows, count = rows.length, state }: Unha
 export function UnhandledStatus({ event, nowMs }: { event: UnhandledEvent; nowMs: number }) {
   if (event.state === 'stuck')
     return <Status is="broken">{event.isIsolated ? 'Stuck' : 'Stuck here or later in its batch'}</Status>
-  const { behind, isRetrying, retryAtMs = 0, attempts } = event
+  const { behind, isRetrying, isRunning, retryAtMs = 0, attempts } = event
   if (behind !== undefined) return <span class="muted">Waits behind {behind}</span>
   if (!isRetrying) return <Status is="broken">Parked</Status>
+  if (isRunning)
+    return <Status is={attempts > 0 ? 'degraded' : 'works'}>Running, attempt {attempts + 1}</Status>
   const when =
     retryAtMs > nowMs
       ? `Retry in ${formatDuration(Math.ceil((retryAtMs - nowMs) / 1000) * 1000)}`
@@ -138,7 +140,7 @@ function actions(row: Row) {
   if (row.state === 'stuck') return row.isIsolated && button('Skip', row)
   return (
     <>
-      {(!row.isRetrying || row.retryAtMs !== undefined) && button('Retry', row)}
+      {(!row.isRetrying || (row.retryAtMs !== undefined && !row.isRunning)) && button('Retry', row)}
       {button('Discard', row)}
     </>
   )

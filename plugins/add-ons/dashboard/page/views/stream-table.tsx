@@ -49,9 +49,9 @@ export function StreamTable({ streams, note = '' }: { streams: readonly StreamSt
         { title: 'Events behind', value: row => row.lag },
         { title: 'Time behind', kind: 'numeric', cell: row => formatDuration(row.lagMs) },
         { title: 'Failed events', value: row => row.failedEvents },
-        streams.some(row => row.behindCount) && {
-          title: 'Waiting behind them',
-          value: row => row.behindCount
+        streams.some(row => row.waitingCount) && {
+          title: 'Waiting events',
+          value: row => row.waitingCount
         }
       ]}
     />
@@ -73,12 +73,16 @@ export function applicationLinks({ applications }: StreamStats) {
 }
 
 export function StreamStatus({ stream }: { stream: StreamStats }) {
-  const { isInError, isPaused, isStalled, clients, parkedCount, retryCount } = stream
+  const { isInError, isPaused, isStalled, clients, parkedCount, retryCount, waitingCount = 0 } = stream
   if (isPaused) return <span class="muted">Paused</span>
   if (isInError) return <Status is="broken">Error</Status>
   if (clients === 0) return <Status is="degraded">No client</Status>
   // A segment that waits for a retry is stalled too.
   if (retryCount) return <Status is="degraded">Retrying</Status>
   if (isStalled) return <Status is="broken">Stalled</Status>
-  return parkedCount > 0 ? <Status is="broken">Parked events</Status> : <Status is="works">Running</Status>
+  return parkedCount > waitingCount ? (
+    <Status is="broken">Parked events</Status>
+  ) : (
+    <Status is="works">Running</Status>
+  )
 }
