@@ -104,7 +104,12 @@ export function defineProcess<Tag extends string, Value = undefined>(
     run: (step: Step, data: Data) => Promise<void>
   ) => {
     // A record whose payload has been erased has nothing left to do.
-    const handle = asHandler(name, tag, data => Object(data).id ?? [], (step, data) => run(step, data as Data))
+    const handle = asHandler(
+      name,
+      tag,
+      data => Object(data).id ?? [],
+      (step, data) => run(step, data as Data)
+    )
     return [type, { event: { type, parse: ({ data }: { data: unknown }) => data }, handle }] as const
   }
   const handlers = new Map([

@@ -17,6 +17,9 @@ export const SET_BY = 'myelin.deadline'
 /** The server's limit on the key of a scheduled event. */
 const KEY_LENGTH_MAX = 250
 
+/** What `decide` accepts: a plain event needs tags. */
+export type StepEvent = DefinedEvent | (NewEvent & { readonly tags: object })
+
 /** One instance of a process. */
 export interface Entity {
   readonly process: string
@@ -35,7 +38,7 @@ export interface DeadlineRecord {
 
 export interface CommandRecord extends Pick<Command, 'message' | 'routingKey'> {
   readonly id: string
-  readonly ifRejected?: NewEvent | undefined
+  readonly ifRejected?: StepEvent | undefined
 }
 
 export function recordTypesOf(process: string) {
@@ -101,16 +104,16 @@ export async function toEvents(
   trigger: StoredEvent,
   actions: readonly Action[],
   nowMs: number
-) {
+): Promise<StepEvent[]> {
   const { process, tag, id } = entity
   const types = recordTypesOf(process)
-  const record = (type: string, data: object): NewEvent => {
+  const record = (type: string, data: object): StepEvent => {
     // JSON would silently change binary data, a Map and the like.
     checkJson(type, data, JSON.parse(stringify(type, data)))
     return { type, version: '1', tags: { [tag]: id }, data: { id, ...data } }
   }
-  const deadlines: NewEvent[] = []
-  const others: (NewEvent | DefinedEvent)[] = []
+  const deadlines: StepEvent[] = []
+  const others: StepEvent[] = []
   for (const action of actions) {
     const { kind } = Object(action) as Partial<Exclude<Action, DefinedEvent>>
     if (kind === undefined) others.push(checkDefined(`Each result of ${process}`, action))
@@ -135,7 +138,7 @@ export async function toEvents(
       deadlines.push(record(types.deadlineSet, { key, event, due, decidedAtMs: nowMs }))
     } else deadlines.push(record(types.deadlineCancelled, { key: (action as Deadline).key }))
   }
-  const step: NewEvent = {
+  const step: StepEvent = {
     type: types.stepTaken,
     version: '1',
     tags: { [STEP_TAG]: stepIdOf(entity, trigger) },

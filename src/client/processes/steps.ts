@@ -5,7 +5,7 @@ import { abortable, onAbort } from '../calls/waiting.js'
 import { ConflictError, Rejection, reasonOf, UnavailableError } from '../errors.js'
 import { failedAttemptsOf } from '../events/subscription.js'
 import type { State } from '../model/state.js'
-import type { Awaitable, Clock, NewEvent, StoredEvent } from '../types.js'
+import type { Awaitable, Clock, StoredEvent } from '../types.js'
 import type { Action, Actions } from './actions.js'
 import {
   type CommandRecord,
@@ -15,6 +15,7 @@ import {
   isDeadlineOver,
   isTaken,
   SET_BY,
+  type StepEvent,
   scheduleKeyOf,
   stepIdOf,
   toEvents
@@ -41,7 +42,6 @@ export interface Step {
 
 type NamedStates = Readonly<Record<string, State>>
 type Values = Record<string, unknown>
-type StepEvents = Awaited<ReturnType<typeof toEvents>>
 
 export interface Effect {
   readonly attempts: number
@@ -113,7 +113,7 @@ export async function dispatch(
 ): Promise<void> {
   const { host, entity, event } = step
   if ((await host.events.load(guardOf(step)))[IS_TAKEN]) return
-  const outcome: NewEvent[] = []
+  const outcome: StepEvent[] = []
   try {
     await host.commands.dispatch({ ...message, id: stepIdOf(entity, event) }, { routingKey })
   } catch (cause) {
@@ -156,11 +156,11 @@ async function isStaleDeadline({ host, entity, event }: Step): Promise<boolean> 
 }
 
 /** Stores the outcome of something that has happened, whatever the states say by now. */
-async function finish({ host, entity, event }: Step, events: StepEvents): Promise<void> {
+async function finish({ host, entity, event }: Step, events: StepEvent[]): Promise<void> {
   await host.events.decide([isTaken(stepIdOf(entity, event))], ([isDone]) => (isDone ? [] : events))
 }
 
-function eventsOf({ host, entity, event }: Step, actions: readonly Action[]): Promise<StepEvents> {
+function eventsOf({ host, entity, event }: Step, actions: readonly Action[]): Promise<StepEvent[]> {
   return toEvents(entity, event, actions, host.clock.now())
 }
 

@@ -1,5 +1,5 @@
-import { Mutex } from '../calls/waiting.js'
 import { setTimeout } from 'node:timers/promises'
+import { Mutex } from '../calls/waiting.js'
 import { reasonOf } from '../errors.js'
 import { CHECKPOINT_COLUMNS, type ProjectionStore, TransactionEndedError } from './store.js'
 

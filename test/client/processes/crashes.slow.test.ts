@@ -33,7 +33,10 @@ async function startProviders(t: Test) {
     const luck = action === 'mail' && appointment === BAD_MAILBOX ? 0 : randomInt(8)
     if (luck > 0) done.set(key!, `${action} ${appointment}`)
     if (luck > 0 && action === 'charge') onCharge?.(Number(pid))
-    setTimeout(() => response.writeHead(luck > 1 ? 200 : 503).end(), randomInt(10) === 0 ? SLOW_RESPONSE_MS : 0)
+    setTimeout(
+      () => response.writeHead(luck > 1 ? 200 : 503).end(),
+      randomInt(10) === 0 ? SLOW_RESPONSE_MS : 0
+    )
   })
   await once(server.listen(0, '127.0.0.1'), 'listening')
   t.teardown(() => server.close().closeAllConnections())
