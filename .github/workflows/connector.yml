@@ -27,7 +27,9 @@ jobs:
       - uses: actions/setup-java@v5
         with:
           distribution: temurin
-          java-version: 21
+          java-version: 25
+
+      - run: .ci/install-maven >> "$GITHUB_PATH"
 
       - run: npm ci && npm run build
 

@@ -24,17 +24,11 @@ jobs:
         with:
           persist-credentials: false
 
-      # Axon Framework 5 needs Java 21, which Debian 12 does not ship.
-      - uses: actions/setup-java@v5
-        with:
-          distribution: temurin
-          java-version: 21
-
       - uses: azure/setup-helm@v4
         with:
           version: v4.2.0
 
-      # .ci/setup installs SeaweedFS with it.
+      # .ci/setup installs Java 25, Go 1.27, Python 3.15 and SeaweedFS with it.
       - uses: mamba-org/setup-micromamba@v2
 
       - name: Fetch the conformance scenarios of etcd's Raft library

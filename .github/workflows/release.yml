@@ -30,7 +30,9 @@ jobs:
       - uses: actions/setup-java@v5
         with:
           distribution: temurin
-          java-version: 21
+          java-version: 25
+
+      - run: .ci/install-maven >> "$GITHUB_PATH"
 
       - name: Check that the tag matches the package version
         run: |

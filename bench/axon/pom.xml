@@ -5,35 +5,36 @@
   <artifactId>axon</artifactId>
   <version>1</version>
   <properties>
+    <maven.compiler.release>25</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
-    <hibernate.version>7.1.17.Final</hibernate.version>
-    <spring.version>7.0.11</spring.version>
+    <hibernate.version>7.4.18.Final</hibernate.version>
+    <spring.version>7.1.1</spring.version>
   </properties>
   <dependencies>
     <dependency>
       <groupId>io.projectreactor</groupId>
       <artifactId>reactor-core</artifactId>
-      <version>3.6.11</version>
+      <version>3.9.1</version>
     </dependency>
     <dependency>
       <groupId>org.postgresql</groupId>
       <artifactId>postgresql</artifactId>
-      <version>42.7.7</version>
+      <version>42.7.15</version>
     </dependency>
     <dependency>
       <groupId>com.zaxxer</groupId>
       <artifactId>HikariCP</artifactId>
-      <version>6.3.0</version>
+      <version>7.1.0</version>
     </dependency>
     <dependency>
       <groupId>org.slf4j</groupId>
       <artifactId>slf4j-api</artifactId>
-      <version>2.0.16</version>
+      <version>2.0.20</version>
     </dependency>
     <dependency>
       <groupId>org.slf4j</groupId>
       <artifactId>slf4j-simple</artifactId>
-      <version>2.0.16</version>
+      <version>2.0.20</version>
     </dependency>
   </dependencies>
   <build>
@@ -42,7 +43,7 @@
       <plugin>
         <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-compiler-plugin</artifactId>
-        <version>3.13.0</version>
+        <version>3.16.0</version>
         <configuration>
           <parameters>true</parameters>
           <compileSourceRoots>
@@ -55,7 +56,7 @@
       <plugin>
         <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-dependency-plugin</artifactId>
-        <version>3.8.1</version>
+        <version>3.11.0</version>
         <executions>
           <execution>
             <phase>package</phase>
@@ -74,7 +75,6 @@
         <property><name>connector.version</name><value>4.13</value></property>
       </activation>
       <properties>
-        <maven.compiler.release>17</maven.compiler.release>
         <axon.version>4.13.0</axon.version>
         <application.sources>src/4/java</application.sources>
         <connector.sources>src/4/java</connector.sources>
@@ -98,12 +98,12 @@
         <dependency>
           <groupId>com.fasterxml.jackson.core</groupId>
           <artifactId>jackson-databind</artifactId>
-          <version>2.18.2</version>
+          <version>2.23.1</version>
         </dependency>
         <dependency>
           <groupId>com.fasterxml.jackson.datatype</groupId>
           <artifactId>jackson-datatype-jsr310</artifactId>
-          <version>2.18.2</version>
+          <version>2.23.1</version>
         </dependency>
       </dependencies>
     </profile>
@@ -114,7 +114,6 @@
         <property><name>connector.version</name><value>5.0</value></property>
       </activation>
       <properties>
-        <maven.compiler.release>21</maven.compiler.release>
         <axon.version>5.0.0</axon.version>
         <application.sources>src/5/java</application.sources>
         <connector.sources>src/5-axoniq/java</connector.sources>
@@ -154,7 +153,6 @@
         <property><name>connector.version</name><value>myelin</value></property>
       </activation>
       <properties>
-        <maven.compiler.release>21</maven.compiler.release>
         <axon.version>5.0.1</axon.version>
         <application.sources>src/5/java</application.sources>
         <connector.sources>src/5-myelin/java</connector.sources>

@@ -3,7 +3,7 @@ import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { buildConnector, CONNECTOR } from '../../test/support/axon-connector.js'
 import { missingProgram } from '../../test/support/client-checks.js'
-import { JAVA_21, java21Home, mavenProject } from '../../test/support/java-project.js'
+import { mavenProject } from '../../test/support/java-project.js'
 import { repository } from '../../test/support/repository.js'
 import type { Run } from '../measuring/run.js'
 import { type AxonApplication, type Commands, startAxonApplication } from '../systems/axon-application.js'
@@ -58,7 +58,7 @@ export function axon5(run: Run, commands?: number): Promise<void> {
 
 /** Each side first handles a number of `commands`, which warm it up and leave the events for the rebuilds. */
 async function compareSides(run: Run, sides: readonly Side[], commands = 60_000): Promise<void> {
-  const missing = missingProgram(JAVA_21, 'mvn')
+  const missing = missingProgram('java', 'mvn')
   if (missing !== undefined) return console.log(`skipped: ${missing}`)
   const [startDatabase] = installed(run, [POSTGRESQL])
   if (startDatabase === undefined) return
@@ -112,15 +112,15 @@ async function compareRows(
 }
 
 async function build({ connector }: Side): Promise<string> {
-  if (connector !== 'myelin') return mavenProject(PROJECT, connector, java21Home())
+  if (connector !== 'myelin') return mavenProject(PROJECT, connector)
   await buildConnector()
   // The project's copy of the connector is renewed only when the project itself changes.
-  return `${join(CONNECTOR, 'target/classes')}:${await mavenProject(PROJECT, connector, java21Home())}`
+  return `${join(CONNECTOR, 'target/classes')}:${await mavenProject(PROJECT, connector)}`
 }
 
 function describeFramework({ connector }: Side): string {
   const libraries = readdirSync(join(PROJECT, 'target', connector, 'lib')).join(' ')
   const [, framework] = /axon-messaging-(\S+)\.jar/.exec(libraries)!
-  const [java] = /\d[\d.]*/.exec(spawnSync(JAVA_21, ['--version'], { encoding: 'utf8' }).stdout)!
+  const [java] = /\d[\d.]*/.exec(spawnSync('java', ['--version'], { encoding: 'utf8' }).stdout)!
   return `Axon Framework ${framework} on Java ${java}`
 }

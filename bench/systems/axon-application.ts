@@ -1,7 +1,6 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
-import { JAVA_21 } from '../../test/support/java-project.js'
 import { killOnExit } from '../../test/support/process-guard.js'
 import { quantile, type Sample } from '../measuring/rounds.js'
 import { CpuMeter } from '../measuring/usage.js'
@@ -46,7 +45,7 @@ export function startAxonApplication(
   const address = myelin && { 'axon.axonserver.servers': myelin.server().address }
   const options = Object.entries({ ...address, ...properties }).map(([name, value]) => `-D${name}=${value}`)
   const args = [...JAVA_OPTIONS, ...options, '-cp', classPath, 'myelin.bench.Main', database.jdbcUrl]
-  const child = spawn(JAVA_21, args, {
+  const child = spawn('java', args, {
     detached: true,
     stdio: ['pipe', 'pipe', 'inherit']
   })

@@ -8,7 +8,7 @@ import {
 } from '../../src/client/entry.js'
 import { missingProgram } from '../support/client-checks.js'
 import { ClientProgram } from '../support/client-program.js'
-import { JAVA_21, JAVA_OPTIONS, javaProject } from '../support/java-project.js'
+import { JAVA_OPTIONS, javaProject } from '../support/java-project.js'
 import { becomes } from '../support/retry.js'
 import { ServerProcess } from '../support/server-process.js'
 import { collect, failure, range } from './support/helpers.js'
@@ -111,9 +111,9 @@ t.test('with Axon Framework 4', { skip: missingProgram('java', 'mvn') ?? false, 
   })
 })
 
-t.test('with Axon Framework 5', { skip: missingProgram(JAVA_21, 'mvn') ?? false, timeout }, async t => {
+t.test('with Axon Framework 5', { skip: missingProgram('java', 'mvn') ?? false, timeout }, async t => {
   const main = 'myelin.compat.dcb.NodePeer'
-  const java = [JAVA_21, ...JAVA_OPTIONS, '-cp', await javaProject('framework5'), main]
+  const java = ['java', ...JAVA_OPTIONS, '-cp', await javaProject('framework5'), main]
   const { client, resultsInJava } = await setUp(t, true, java)
   const { commands, queries, events } = client
 

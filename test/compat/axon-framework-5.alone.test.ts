@@ -5,12 +5,12 @@ import { ClientProgram } from '../support/client-program.js'
 import { ClusterProcesses } from '../support/cluster-processes.js'
 import { runMyelin } from '../support/command-line.js'
 import { filesWith } from '../support/files-with.js'
-import { JAVA_21, JAVA_OPTIONS, javaProject } from '../support/java-project.js'
+import { JAVA_OPTIONS, javaProject } from '../support/java-project.js'
 import { ServerProcess } from '../support/server-process.js'
 import { TransformationClient } from '../support/transformation-client.js'
 import { until } from '../support/until.js'
 
-const options = { skip: missingProgram(JAVA_21, 'mvn') ?? false, timeout: 540_000 }
+const options = { skip: missingProgram('java', 'mvn') ?? false, timeout: 540_000 }
 const NODES = ['one', 'two', 'three']
 
 t.test(
@@ -109,7 +109,7 @@ t.test(
 
 async function command(main: string, argument: string): Promise<string[]> {
   return [
-    JAVA_21,
+    'java',
     ...JAVA_OPTIONS,
     '-cp',
     await javaProject('framework5'),

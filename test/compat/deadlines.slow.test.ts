@@ -5,7 +5,7 @@ import type { EventPage } from '../../plugins/add-ons/dashboard/state.js'
 import { collect } from '../client/support/helpers.js'
 import { missingProgram } from '../support/client-checks.js'
 import { ClientProgram } from '../support/client-program.js'
-import { JAVA_21, JAVA_OPTIONS, javaProject } from '../support/java-project.js'
+import { JAVA_OPTIONS, javaProject } from '../support/java-project.js'
 import { repository } from '../support/repository.js'
 import { becomes } from '../support/retry.js'
 import { testServer } from '../support/test-server.js'
@@ -13,8 +13,8 @@ import { until } from '../support/until.js'
 
 const read = (path: string) => readFileSync(join(repository, path), 'utf8').replace(/^ +/gm, '')
 const FRAMEWORKS = [
-  { version: 4, java: 'java', project: 'framework', main: 'myelin.compat.framework.Deadlines' },
-  { version: 5, java: JAVA_21, project: 'framework5', main: 'myelin.compat.dcb.Deadlines' }
+  { version: 4, project: 'framework', main: 'myelin.compat.framework.Deadlines' },
+  { version: 5, project: 'framework5', main: 'myelin.compat.dcb.Deadlines' }
 ] as const
 
 t.test("the guide's Java samples come from programs that tests run", async t => {
@@ -27,13 +27,13 @@ t.test("the guide's Java samples come from programs that tests run", async t => 
   for (const [i, program] of programs.entries()) t.match(read(program), samples[i]!, program)
 })
 
-for (const { version, java, project, main } of FRAMEWORKS) {
-  const options = { skip: missingProgram(java, 'mvn') ?? false, timeout: 500_000 }
+for (const { version, project, main } of FRAMEWORKS) {
+  const options = { skip: missingProgram('java', 'mvn') ?? false, timeout: 500_000 }
   t.test(`Axon Framework ${version} schedules by key, and its events are related`, options, async t => {
     const classPath = await javaProject(project)
     const server = await testServer(t, { dcb: true })
     const { commands, events } = server.client
-    const program = new ClientProgram([java, ...JAVA_OPTIONS, '-cp', classPath, main, server.address])
+    const program = new ClientProgram(['java', ...JAVA_OPTIONS, '-cp', classPath, main, server.address])
     t.teardown(() => program.end(0))
     const prints = (text: string) => until(text, async () => program.output.includes(text), 60_000)
     await prints('= scheduled')

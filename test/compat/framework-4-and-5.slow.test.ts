@@ -7,11 +7,11 @@ import { missingProgram } from '../support/client-checks.js'
 import { ClusterProcesses } from '../support/cluster-processes.js'
 import { sourceRequest } from '../support/dcb-messages.js'
 import { EventClient } from '../support/event-client.js'
-import { JAVA_21, javaProject } from '../support/java-project.js'
+import { javaProject } from '../support/java-project.js'
 import { until } from '../support/until.js'
 import { counterProgram } from './support/counter-program.js'
 
-const options = { skip: missingProgram(JAVA_21, 'mvn') ?? false, timeout: 540_000 }
+const options = { skip: missingProgram('java', 'mvn') ?? false, timeout: 540_000 }
 const NODES = ['one', 'two', 'three']
 const SOURCE = '/io.axoniq.axonserver.grpc.event.dcb.DcbEventStore/Source'
 const UPDATES_PER_STEP = process.env.CI_FULL === '1' ? 300 : 18

@@ -10,7 +10,7 @@ import {
 } from '../plugins/add-ons/import-export/fixture.js'
 import { missingProgram } from '../support/client-checks.js'
 import { taggedEvent } from '../support/dcb-messages.js'
-import { JAVA_21, javaProject } from '../support/java-project.js'
+import { javaProject } from '../support/java-project.js'
 import { counterProgram } from './support/counter-program.js'
 
 const IS_FULL = process.env.CI_FULL === '1'
@@ -18,7 +18,7 @@ const KILLS = IS_FULL ? 10 : 2
 const DEADLINE_MS = IS_FULL ? 3_600_000 : 150_000
 const MEMORY_BYTES_MAX = 300 * 1000 * 1000
 const BATCH_EVENTS = 1000
-const options = { skip: missingProgram(JAVA_21, 'mvn') ?? false, timeout: 4 * DEADLINE_MS }
+const options = { skip: missingProgram('java', 'mvn') ?? false, timeout: 4 * DEADLINE_MS }
 const CASES = [
   { kind: 'classic', project: 'framework', version: '4', events: IS_FULL ? 2_000_000 : 15_000 },
   { kind: 'DCB', project: 'framework5', version: '5', events: IS_FULL ? 2_000_000 : 5000 }

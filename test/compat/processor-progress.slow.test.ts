@@ -8,7 +8,7 @@ import { connect } from '../../src/client/entry.js'
 import { missingProgram } from '../support/client-checks.js'
 import { ClientProgram } from '../support/client-program.js'
 import { ClusterProcesses } from '../support/cluster-processes.js'
-import { JAVA_21, JAVA_OPTIONS, javaProject } from '../support/java-project.js'
+import { JAVA_OPTIONS, javaProject } from '../support/java-project.js'
 import { until } from '../support/until.js'
 
 const TALLY = 'myelin.compat.tally.Tally'
@@ -24,7 +24,7 @@ type Setup = (typeof SETUPS)[number]
 
 t.test(
   'the progress of real processors',
-  { skip: missingProgram(JAVA_21, 'mvn') ?? false, timeout: 540_000 },
+  { skip: missingProgram('java', 'mvn') ?? false, timeout: 540_000 },
   async t => {
     const nodes = new ClusterProcesses()
     t.teardown(() => nodes.remove())
@@ -132,7 +132,7 @@ async function deploy(t: Test, nodes: ClusterProcesses, { project, mode, isDcb }
   const { address, url } = nodes.server('one')
   const client = await connect({ servers: [address], context })
   t.teardown(() => client.close())
-  const java = [JAVA_21, ...JAVA_OPTIONS, '-cp', await javaProject(project), TALLY, address, context]
+  const java = ['java', ...JAVA_OPTIONS, '-cp', await javaProject(project), TALLY, address, context]
   const listed = async (name: string) =>
     ((await (await fetch(`${url}/internal/processors`)).json()) as ProcessorJson[]).find(
       one => one.context === context && one.name === name

@@ -9,7 +9,7 @@ import { range } from '../client/support/helpers.js'
 import { missingProgram } from '../support/client-checks.js'
 import { ClientProgram } from '../support/client-program.js'
 import { ClusterProcesses } from '../support/cluster-processes.js'
-import { JAVA_21, JAVA_OPTIONS, javaProject } from '../support/java-project.js'
+import { JAVA_OPTIONS, javaProject } from '../support/java-project.js'
 import { until } from '../support/until.js'
 
 const PACKAGE = 'myelin.compat.rentals'
@@ -19,7 +19,7 @@ const TABLES = `
   CREATE TABLE TokenEntry (
     processorName text, segment integer, token bytea, tokenType text, timestamp text, owner text, PRIMARY KEY (processorName, segment)
   )`
-const skip = missingProgram(JAVA_21, 'mvn') ?? needsPostgres.skip
+const skip = missingProgram('java', 'mvn') ?? needsPostgres.skip
 
 t.test('a Spring Boot application', { skip, timeout: 540_000 }, async t => {
   const nodes = new ClusterProcesses()
@@ -62,7 +62,7 @@ t.test('a Spring Boot application', { skip, timeout: 540_000 }, async t => {
     (await view())?.trackers?.filter(({ clientId }) => clientId === id).length
   async function start(id: string, ...options: string[]) {
     const program = new ClientProgram([
-      ...[JAVA_21, ...JAVA_OPTIONS, '-cp', classPath, `${PACKAGE}.Rentals`, ...options],
+      ...['java', ...JAVA_OPTIONS, '-cp', classPath, `${PACKAGE}.Rentals`, ...options],
       `--axon.axonserver.servers=${address}`,
       `--axon.axonserver.client-id=${id}`,
       `--spring.datasource.url=jdbc:postgresql://127.0.0.1:${database.server.port}/postgres?user=bench`

@@ -3,15 +3,15 @@ import { join } from 'node:path'
 import t from 'tap'
 import { buildConnector, CONNECTOR } from '../support/axon-connector.js'
 import { missingProgram, run } from '../support/client-checks.js'
-import { JAVA_21, java21Home, mavenOptions } from '../support/java-project.js'
+import { mavenOptions } from '../support/java-project.js'
 import { shippedServer } from '../support/shipped-server.js'
 
-const options = { skip: missingProgram(JAVA_21, 'mvn') ?? false, timeout: 900_000 }
+const options = { skip: missingProgram('java', 'mvn') ?? false, timeout: 900_000 }
 const TEST_CASE = /<testcase name="([^"]*)" classname="([^"]*)"[^>]*?(?:\/>|>([\s\S]*?)<\/testcase>)/g
 
 async function maven(...args: string[]) {
   await buildConnector()
-  const { code, output } = await run(['mvn', '-q', '-B', ...args], mavenOptions(CONNECTOR, java21Home()))
+  const { code, output } = await run(['mvn', '-q', '-B', ...args], mavenOptions(CONNECTOR))
   return { code, output: output.slice(-8000) }
 }
 

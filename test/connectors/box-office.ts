@@ -1,5 +1,5 @@
 import { ApplicationProcess } from '../support/application-process.js'
-import { JAVA_21, JAVA_OPTIONS } from '../support/java-project.js'
+import { JAVA_OPTIONS } from '../support/java-project.js'
 
 export type Properties = Readonly<Record<string, string>>
 
@@ -12,7 +12,7 @@ const START_MS = 60_000
 export class BoxOffice extends ApplicationProcess {
   constructor(classPath: string, ...options: string[]) {
     super([
-      JAVA_21,
+      'java',
       ...JAVA_OPTIONS,
       '-Xmx256m',
       ...options,

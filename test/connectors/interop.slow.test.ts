@@ -4,7 +4,6 @@ import t, { type Test } from 'tap'
 import { connect, rpcs } from '../../src/client/entry.js'
 import { collect, range, unique } from '../client/support/helpers.js'
 import { missingProgram } from '../support/client-checks.js'
-import { JAVA_21 } from '../support/java-project.js'
 import { becomes } from '../support/retry.js'
 import { ServerProcess } from '../support/server-process.js'
 import { testDirectory } from '../support/test-directory.js'
@@ -33,7 +32,7 @@ const NO_DETAILS = /^QueryExecutionException\(null\): Sold out$/
 const REJECTION = /^Rejection\(SOLD_OUT\): Sold out$/
 const METADATA = 'x/7/1.5/true'
 
-const skip = missingProgram(JAVA_21, 'mvn')
+const skip = missingProgram('java', 'mvn')
 if (skip !== undefined) {
   t.plan(0, skip)
   process.exit(0)

@@ -5,7 +5,7 @@ import { buildConnector } from '../support/axon-connector.js'
 import { missingProgram, run } from '../support/client-checks.js'
 import { ClusterProcesses } from '../support/cluster-processes.js'
 import { runMyelin } from '../support/command-line.js'
-import { JAVA_21, JAVA_OPTIONS } from '../support/java-project.js'
+import { JAVA_OPTIONS } from '../support/java-project.js'
 import { ADMIN_TOKEN, tokenOf } from '../support/secured-nodes.js'
 import { ServerProcess } from '../support/server-process.js'
 import { testDirectory } from '../support/test-directory.js'
@@ -19,7 +19,7 @@ const AUTHORITY = 'axon.axonserver.cert-file'
 const CERTIFICATE = 'axon.myelin.client-cert-file'
 const KEY = 'axon.myelin.client-key-file'
 
-const options = { skip: missingProgram(JAVA_21, 'mvn') ?? false, timeout: 900_000 }
+const options = { skip: missingProgram('java', 'mvn') ?? false, timeout: 900_000 }
 
 t.test('the connector works with secured nodes', options, async t => {
   const classPath = await buildConnector()
@@ -239,7 +239,7 @@ async function checkExtension(t: Test, { nodes, myelin, mutual }: Setup, classPa
     'axon.myelin.test.servers': nodes.server('mutual').address,
     [TOKEN]: tokenOf('operator')
   }
-  const java = [JAVA_21, ...JAVA_OPTIONS, ...Object.entries(properties).map(pair => `-D${pair.join('=')}`)]
+  const java = ['java', ...JAVA_OPTIONS, ...Object.entries(properties).map(pair => `-D${pair.join('=')}`)]
   const test = 'myelin.axon.DeadlineTest#deadlinesFireInOrderAsTheClockAdvances'
   const tests = ['-cp', classPath, 'myelin.axon.programs.RunTests', test]
   const { code, output } = await run([...java, ...tests], { deadlineMs: 300_000 })

@@ -3,7 +3,7 @@ import { basename, join } from 'node:path'
 import t from 'tap'
 import { buildConnector } from '../support/axon-connector.js'
 import { missingProgram } from '../support/client-checks.js'
-import { JAVA_21, JAVA_OPTIONS, java21Home } from '../support/java-project.js'
+import { JAVA_OPTIONS } from '../support/java-project.js'
 import { repository } from '../support/repository.js'
 import { ServerProcess } from '../support/server-process.js'
 import { testDirectory } from '../support/test-directory.js'
@@ -11,7 +11,7 @@ import { Walkthrough } from '../support/walkthrough.js'
 
 const PAGE = 'tutorials/axon-framework-5.md'
 const EXAMPLE = join(repository, 'examples/axon-framework')
-const options = { skip: missingProgram(JAVA_21, 'mvn') ?? false, timeout: 900_000 }
+const options = { skip: missingProgram('java', 'mvn') ?? false, timeout: 900_000 }
 
 t.test('the code in "Run an Axon Framework 5 application" is that of the example', async t => {
   const unindented = (text: string) => text.replace(/^ +/gm, '')
@@ -39,8 +39,6 @@ t.test('its commands work as shown', options, async t => {
     directory,
     localise: text => text.replaceAll('8024', `${server.httpPort}`),
     env: {
-      JAVA_HOME: java21Home()!,
-      PATH: `${join(java21Home()!, 'bin')}:${process.env.PATH}`,
       JAVA_TOOL_OPTIONS: JAVA_OPTIONS.join(' '),
       AXON_AXONSERVER_SERVERS: server.address
     },

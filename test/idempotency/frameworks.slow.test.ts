@@ -2,7 +2,7 @@ import t from 'tap'
 import { collect } from '../client/support/helpers.js'
 import { missingProgram } from '../support/client-checks.js'
 import { ClientProgram } from '../support/client-program.js'
-import { JAVA_21, JAVA_OPTIONS, javaProject } from '../support/java-project.js'
+import { JAVA_OPTIONS, javaProject } from '../support/java-project.js'
 import { testServer } from '../support/test-server.js'
 import { until } from '../support/until.js'
 
@@ -15,13 +15,13 @@ const FRAMEWORKS = [
 ] as const
 
 for (const { project, dcb, cause, root } of FRAMEWORKS)
-  await t.test(project, { skip: missingProgram(JAVA_21, 'mvn') ?? false }, async t => {
+  await t.test(project, { skip: missingProgram('java', 'mvn') ?? false }, async t => {
     const classPath = await javaProject(project)
     const server = await testServer(t, { dcb })
     const { commands, events } = server.client
     const start = async (mode: string) => {
       const program = new ClientProgram([
-        JAVA_21,
+        'java',
         ...JAVA_OPTIONS,
         '-cp',
         classPath,

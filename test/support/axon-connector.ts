@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { succeed } from './client-checks.js'
 import { buildOnce } from './fixture-build.js'
-import { java21Home, mavenOptions } from './java-project.js'
+import { mavenOptions } from './java-project.js'
 import { repository } from './repository.js'
 
 /** The Maven project of our connector for Axon Framework 5. */
@@ -17,8 +17,7 @@ const FRAMEWORK_VERSION = process.env.MYELIN_TEST_AXON_VERSION
 export async function buildConnector(): Promise<string> {
   const target = join(CONNECTOR, 'target')
   const libraries = join(target, `lib-${FRAMEWORK_VERSION ?? 'default'}`)
-  const maven = (...args: string[]) =>
-    succeed(['mvn', '-q', '-B', ...args], mavenOptions(CONNECTOR, java21Home()))
+  const maven = (...args: string[]) => succeed(['mvn', '-q', '-B', ...args], mavenOptions(CONNECTOR))
   await buildOnce({ directory: target, sources: CONNECTOR, build: () => maven('install', '-DskipTests') })
   const version = FRAMEWORK_VERSION === undefined ? [] : [`-Daxon.version=${FRAMEWORK_VERSION}`]
   const build = () => maven('dependency:copy-dependencies', `-DoutputDirectory=${libraries}`, ...version)

@@ -1,4 +1,4 @@
-import { spawn } from 'node:child_process'
+import { spawn, spawnSync } from 'node:child_process'
 import { accessSync, constants, statSync } from 'node:fs'
 import { delimiter, resolve } from 'node:path'
 import type { Test } from 'tap'
@@ -20,12 +20,31 @@ function isExecutable(path: string): boolean {
   }
 }
 
+/** The oldest versions that build and run the test programs, and the arguments that print a version. `.ci/setup` installs these. */
+const TOOLCHAINS: Readonly<Record<string, { readonly minimum: string; readonly args: readonly string[] }>> = {
+  go: { minimum: '1.27', args: ['version'] },
+  java: { minimum: '25', args: ['--version'] },
+  mvn: { minimum: '3.10', args: ['--batch-mode', '--version'] },
+  python3: { minimum: '3.15', args: ['--version'] }
+}
+
+function isUsable(program: string): boolean {
+  if (findProgram(program) === undefined) return false
+  const toolchain = TOOLCHAINS[program]
+  if (toolchain === undefined) return true
+  const { stdout } = spawnSync(program, toolchain.args, { encoding: 'utf8' })
+  const version = /\d[\d.]*/.exec(stdout)?.[0] ?? ''
+  return version.localeCompare(toolchain.minimum, 'en', { numeric: true }) >= 0
+}
+
 /**
- * Returns the reason to skip a test if a program is missing, or undefined if all are installed. Throws instead where the programs are
- * required, as in CI.
+ * Returns the reason to skip a test if a program is missing or too old, or undefined if all are usable. Throws instead where the programs
+ * are required, as in CI.
  */
 export function missingProgram(...programs: readonly string[]): string | undefined {
-  const missing = programs.filter(program => findProgram(program) === undefined)
+  const missing = programs
+    .filter(program => !isUsable(program))
+    .map(program => (TOOLCHAINS[program] ? `${program} ${TOOLCHAINS[program].minimum} or later` : program))
   if (missing.length === 0) return undefined
   if (process.env.MYELIN_REQUIRE_CLIENTS === '1') throw new Error(`this test needs ${missing.join(', ')}`)
   return `not run: this test needs ${missing.join(', ')}`

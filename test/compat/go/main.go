@@ -4,6 +4,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"log"
 	"os"
@@ -23,25 +24,26 @@ func main() {
 
 // run runs a case on a new connection, and exits if it fails.
 func run(address, name string) {
-	connection, err := grpc.Dial(address, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	connection, err := grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
 		log.Fatal(err)
 	}
 	defer connection.Close()
+	ctx := context.Background()
 	client := service.NewTestServiceClient(connection)
 	map[string]func(){
-		"empty_unary":                 func() { interop.DoEmptyUnaryCall(client) },
-		"large_unary":                 func() { interop.DoLargeUnaryCall(client) },
-		"client_streaming":            func() { interop.DoClientStreaming(client) },
-		"server_streaming":            func() { interop.DoServerStreaming(client) },
-		"ping_pong":                   func() { interop.DoPingPong(client) },
-		"empty_stream":                func() { interop.DoEmptyStream(client) },
-		"cancel_after_begin":          func() { interop.DoCancelAfterBegin(client) },
-		"cancel_after_first_response": func() { interop.DoCancelAfterFirstResponse(client) },
-		"timeout_on_sleeping_server":  func() { interop.DoTimeoutOnSleepingServer(client) },
-		"status_code_and_message":     func() { interop.DoStatusCodeAndMessage(client) },
-		"special_status_message":      func() { interop.DoSpecialStatusMessage(client) },
-		"unimplemented_method":        func() { interop.DoUnimplementedMethod(connection) },
-		"unimplemented_service":       func() { interop.DoUnimplementedService(service.NewUnimplementedServiceClient(connection)) },
+		"empty_unary":                 func() { interop.DoEmptyUnaryCall(ctx, client) },
+		"large_unary":                 func() { interop.DoLargeUnaryCall(ctx, client) },
+		"client_streaming":            func() { interop.DoClientStreaming(ctx, client) },
+		"server_streaming":            func() { interop.DoServerStreaming(ctx, client) },
+		"ping_pong":                   func() { interop.DoPingPong(ctx, client) },
+		"empty_stream":                func() { interop.DoEmptyStream(ctx, client) },
+		"cancel_after_begin":          func() { interop.DoCancelAfterBegin(ctx, client) },
+		"cancel_after_first_response": func() { interop.DoCancelAfterFirstResponse(ctx, client) },
+		"timeout_on_sleeping_server":  func() { interop.DoTimeoutOnSleepingServer(ctx, client) },
+		"status_code_and_message":     func() { interop.DoStatusCodeAndMessage(ctx, client) },
+		"special_status_message":      func() { interop.DoSpecialStatusMessage(ctx, client) },
+		"unimplemented_method":        func() { interop.DoUnimplementedMethod(ctx, connection) },
+		"unimplemented_service":       func() { interop.DoUnimplementedService(ctx, service.NewUnimplementedServiceClient(connection)) },
 	}[name]()
 }

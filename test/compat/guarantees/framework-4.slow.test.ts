@@ -1,10 +1,9 @@
 import t from 'tap'
 import { missingProgram } from '../../support/client-checks.js'
-import { JAVA_21 } from '../../support/java-project.js'
 import { checkGuarantees } from './checks.js'
 import { javaStack } from './java-stack.js'
 
-const options = { skip: missingProgram(JAVA_21, 'mvn') ?? false }
+const options = { skip: missingProgram('java', 'mvn') ?? false }
 
 t.test('Axon Framework 4 reads its own writes, and applies no command twice', options, async t =>
   checkGuarantees(t, { ...(await javaStack(t, 'framework')), isDcb: false, consumer: ['processor=deposits'] })

@@ -1,6 +1,6 @@
 import type { Test } from 'tap'
 import { ClientProgram } from '../../support/client-program.js'
-import { JAVA_21, JAVA_OPTIONS, javaProject } from '../../support/java-project.js'
+import { JAVA_OPTIONS, javaProject } from '../../support/java-project.js'
 import { until } from '../../support/until.js'
 import type { Stack } from './deployment.js'
 
@@ -10,7 +10,7 @@ export async function javaStack(
   project: 'framework' | 'framework5'
 ): Promise<Pick<Stack, 'command' | 'jdbcUrl'>> {
   const java = [
-    JAVA_21,
+    'java',
     ...JAVA_OPTIONS,
     '-Xmx256m',
     '-Dh2.bindAddress=127.0.0.1',

@@ -1,7 +1,6 @@
 import t, { type Test } from 'tap'
 import { needsPostgres } from '../../client/projections/postgres-server.js'
 import { missingProgram } from '../../support/client-checks.js'
-import { JAVA_21 } from '../../support/java-project.js'
 import { until } from '../../support/until.js'
 import type { Properties } from '../box-office.js'
 import { type Attempt, Callers } from './callers.js'
@@ -13,7 +12,7 @@ import { aim, faults } from './faults.js'
 const ROUNDS = process.env.CI_FULL === '1' ? 4 : 1
 const PROGRESS_MS = 30_000
 
-const options = { skip: missingProgram(JAVA_21, 'mvn') ?? needsPostgres.skip, timeout: ROUNDS * 400_000 }
+const options = { skip: missingProgram('java', 'mvn') ?? needsPostgres.skip, timeout: ROUNDS * 400_000 }
 
 t.test('two instances survive faults, with the defaults', options, t => survive(t, {}))
 

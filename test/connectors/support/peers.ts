@@ -18,7 +18,7 @@
 import { join } from 'node:path'
 import { buildConnector, CONNECTOR } from '../../support/axon-connector.js'
 import { ClientProgram } from '../../support/client-program.js'
-import { JAVA_21, JAVA_OPTIONS, javaProject } from '../../support/java-project.js'
+import { JAVA_OPTIONS, javaProject } from '../../support/java-project.js'
 import { until } from '../../support/until.js'
 
 export interface Peer {
@@ -38,7 +38,7 @@ export class JavaPeer implements Peer {
 
   private constructor(classPath: string, ...args: string[]) {
     const options = [...JAVA_OPTIONS, '-Dstdout.encoding=UTF-8', '-cp', classPath]
-    this.#program = new ClientProgram([JAVA_21, ...options, `${PACKAGE}.Peer`, ...args])
+    this.#program = new ClientProgram(['java', ...options, `${PACKAGE}.Peer`, ...args])
   }
 
   static async onOurConnector(): Promise<JavaPeer> {

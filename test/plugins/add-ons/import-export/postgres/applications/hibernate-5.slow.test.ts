@@ -4,6 +4,6 @@ import { moveAndReturn } from './scenario.js'
 
 t.test(
   'an application on Hibernate 5 and Jackson with default typing moves to Myelin and back',
-  testOptions('boot-2'),
+  testOptions,
   t => moveAndReturn(t, { build: 'boot-2', store: 'jpa', serializer: 'default-typing' })
 )

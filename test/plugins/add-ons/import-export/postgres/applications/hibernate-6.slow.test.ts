@@ -2,6 +2,6 @@ import t from 'tap'
 import { testOptions } from './programs.js'
 import { moveAndReturn } from './scenario.js'
 
-t.test('an application on Hibernate 6 and Jackson moves to Myelin and back', testOptions('boot-3'), t =>
+t.test('an application on Hibernate 6 and Jackson moves to Myelin and back', testOptions, t =>
   moveAndReturn(t, { build: 'boot-3', store: 'jpa', serializer: 'jackson', reservesIndexes: true })
 )

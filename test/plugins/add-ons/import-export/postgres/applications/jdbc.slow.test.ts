@@ -4,6 +4,6 @@ import { moveAndReturn } from './scenario.js'
 
 t.test(
   'an application on the JDBC stores, with tokens in two databases, moves to Myelin and back',
-  testOptions('boot-3'),
+  testOptions,
   t => moveAndReturn(t, { build: 'boot-3', store: 'jdbc', serializer: 'jackson', hasSecondDatabase: true })
 )

@@ -4,7 +4,7 @@ import { needsPostgres } from '../../../../../client/projections/postgres-server
 import { ApplicationProcess } from '../../../../../support/application-process.js'
 import { buildConnector } from '../../../../../support/axon-connector.js'
 import { missingProgram } from '../../../../../support/client-checks.js'
-import { JAVA_21, JAVA_OPTIONS, java21Home, mavenProject } from '../../../../../support/java-project.js'
+import { JAVA_OPTIONS, mavenProject } from '../../../../../support/java-project.js'
 import { repository } from '../../../../../support/repository.js'
 
 const PROJECT = join(repository, 'test/plugins/add-ons/import-export/postgres/applications/java')
@@ -14,17 +14,13 @@ const OPEN_COLLECTIONS = '--add-opens=java.base/java.util=ALL-UNNAMED'
 /** Selects the profiles of the Maven project. */
 export type Build = 'boot-2' | 'boot-3' | 'framework-5'
 
-const javaFor = (build: Build) => (build === 'framework-5' ? JAVA_21 : 'java')
-
-export function testOptions(build: Build) {
-  return { skip: missingProgram(javaFor(build), 'mvn') ?? needsPostgres.skip, timeout: 540_000 }
-}
+export const testOptions = { skip: missingProgram('java', 'mvn') ?? needsPostgres.skip, timeout: 540_000 }
 
 /** Compiles the project, and resolves with the command that runs its classes. */
 export async function compile(build: Build): Promise<string[]> {
   if (build === 'framework-5') await buildConnector()
-  const classPath = await mavenProject(PROJECT, build, build === 'framework-5' ? java21Home() : undefined)
-  return [javaFor(build), ...JAVA_OPTIONS, OPEN_COLLECTIONS, '-cp', classPath]
+  const classPath = await mavenProject(PROJECT, build)
+  return ['java', ...JAVA_OPTIONS, OPEN_COLLECTIONS, '-cp', classPath]
 }
 
 export function jdbcUrl(url: string): string {

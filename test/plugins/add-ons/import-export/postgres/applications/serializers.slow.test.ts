@@ -5,7 +5,7 @@ import { compile, jdbcUrl, Program, testOptions } from './programs.js'
 
 const SWITCH_OVER = ['--switch-over', '--yes', '--multi-source', 'shop']
 
-t.test('wrapped tokens and typed metadata move to Myelin and back', testOptions('boot-3'), async t => {
+t.test('wrapped tokens and typed metadata move to Myelin and back', testOptions, async t => {
   const [java, server, database] = await Promise.all([compile('boot-3'), startServer(t), startDatabase(t)])
 
   for (const serializer of ['jackson', 'default-typing', 'xstream', 'indented-xstream'])

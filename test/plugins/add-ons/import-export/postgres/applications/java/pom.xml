@@ -5,6 +5,7 @@
   <artifactId>shop</artifactId>
   <version>1</version>
   <properties>
+    <maven.compiler.release>25</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
   </properties>
   <build>
@@ -13,7 +14,7 @@
       <plugin>
         <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-compiler-plugin</artifactId>
-        <version>3.13.0</version>
+        <version>3.16.0</version>
         <configuration>
           <parameters>true</parameters>
           <compileSourceRoots>
@@ -25,7 +26,7 @@
       <plugin>
         <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-dependency-plugin</artifactId>
-        <version>3.8.1</version>
+        <version>3.11.0</version>
         <executions>
           <execution>
             <phase>package</phase>
@@ -44,9 +45,8 @@
         <property><name>connector.version</name><value>!framework-5</value></property>
       </activation>
       <properties>
-        <maven.compiler.release>17</maven.compiler.release>
         <application.sources>src/4/java</application.sources>
-        <boot.version>3.3.4</boot.version>
+        <boot.version>3.5.16</boot.version>
       </properties>
       <dependencyManagement>
         <dependencies>
@@ -92,6 +92,8 @@
         <property><name>connector.version</name><value>boot-2</value></property>
       </activation>
       <properties>
+        <!-- Spring 5 cannot read the class files of Java 25. -->
+        <maven.compiler.release>21</maven.compiler.release>
         <boot.version>2.7.18</boot.version>
       </properties>
     </profile>
@@ -102,7 +104,6 @@
         <property><name>connector.version</name><value>framework-5</value></property>
       </activation>
       <properties>
-        <maven.compiler.release>21</maven.compiler.release>
         <application.sources>src/5/java</application.sources>
       </properties>
       <dependencies>
@@ -119,42 +120,42 @@
         <dependency>
           <groupId>org.hibernate.orm</groupId>
           <artifactId>hibernate-core</artifactId>
-          <version>7.1.17.Final</version>
+          <version>7.4.18.Final</version>
         </dependency>
         <dependency>
           <groupId>org.springframework</groupId>
           <artifactId>spring-orm</artifactId>
-          <version>7.0.11</version>
+          <version>7.1.1</version>
         </dependency>
         <dependency>
           <groupId>org.springframework</groupId>
           <artifactId>spring-context</artifactId>
-          <version>7.0.11</version>
+          <version>7.1.1</version>
         </dependency>
         <dependency>
           <groupId>io.projectreactor</groupId>
           <artifactId>reactor-core</artifactId>
-          <version>3.6.11</version>
+          <version>3.9.1</version>
         </dependency>
         <dependency>
           <groupId>com.zaxxer</groupId>
           <artifactId>HikariCP</artifactId>
-          <version>6.3.0</version>
+          <version>7.1.0</version>
         </dependency>
         <dependency>
           <groupId>org.postgresql</groupId>
           <artifactId>postgresql</artifactId>
-          <version>42.7.7</version>
+          <version>42.7.15</version>
         </dependency>
         <dependency>
           <groupId>org.slf4j</groupId>
           <artifactId>slf4j-api</artifactId>
-          <version>2.0.16</version>
+          <version>2.0.20</version>
         </dependency>
         <dependency>
           <groupId>org.slf4j</groupId>
           <artifactId>slf4j-simple</artifactId>
-          <version>2.0.16</version>
+          <version>2.0.20</version>
         </dependency>
       </dependencies>
     </profile>
