@@ -82,7 +82,8 @@ class SnapshotTest extends NodeTest {
                     .isEqualTo(i);
             assertThat(EVOLUTIONS).hasValueLessThan(10);
         }
-        instance.configuration().getOptionalComponent(EntityCache.class).ifPresent(cache -> assertThat(cache.bytes())
-                .isZero());
+        instance.configuration()
+                .getOptionalComponent(EntityCache.class)
+                .ifPresent(cache -> assertThat(cache.bytes()).isZero());
     }
 }

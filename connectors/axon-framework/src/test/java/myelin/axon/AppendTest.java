@@ -166,17 +166,18 @@ class AppendTest extends NodeTest {
         var read = new ArrayList<Enrolled>();
         var condition = SourcingCondition.conditionFor(EventCriteria.havingTags("course", "maths"));
         EventConverter converter = instance.get(EventConverter.class);
-        outcomeOf(instance.get(UnitOfWorkFactory.class).create().executeWithResult(context -> instance.get(
-                        EventStore.class)
-                .transaction(context)
-                .source(condition)
-                .reduce(read, (all, entry) -> {
-                    all.add(entry.message().payloadAs(Enrolled.class, converter));
-                    if (all.size() % 100 == 1) {
-                        proxy.cut();
-                    }
-                    return all;
-                })));
+        outcomeOf(instance.get(UnitOfWorkFactory.class)
+                .create()
+                .executeWithResult(context -> instance.get(EventStore.class)
+                        .transaction(context)
+                        .source(condition)
+                        .reduce(read, (all, entry) -> {
+                            all.add(entry.message().payloadAs(Enrolled.class, converter));
+                            if (all.size() % 100 == 1) {
+                                proxy.cut();
+                            }
+                            return all;
+                        })));
         assertThat(read.equals(events)).isTrue();
     }
 

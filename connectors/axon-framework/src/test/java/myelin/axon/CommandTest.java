@@ -62,8 +62,8 @@ class CommandTest extends NodeTest {
         // Adding metadata makes some versions of the framework drop the key.
         Instance caller = start(
                 myelin.settings(),
-                (configurer, courses) -> configurer.messaging(
-                        messaging -> messaging.registerCommandDispatchInterceptor(any -> (command, context, chain) ->
+                (configurer, courses) -> configurer.messaging(messaging ->
+                        messaging.registerCommandDispatchInterceptor(any -> (command, context, chain) ->
                                 chain.proceed(command.andMetadata(Map.of("a", "b")), context))));
         for (int i = 0; i < 90; i++) {
             caller.enrol("course-" + i % 30, "student-" + i);
@@ -103,8 +103,10 @@ class CommandTest extends NodeTest {
             eventually().until(() -> !order.isEmpty());
         }
         // This response follows those commands on the handler's stream.
-        handler.get(CommandBus.class).subscribe(new QualifiedName("Other"), (command, context) -> MessageStream.empty()
-                .cast());
+        handler.get(CommandBus.class)
+                .subscribe(
+                        new QualifiedName("Other"),
+                        (command, context) -> MessageStream.empty().cast());
         release.countDown();
         results.forEach(CompletableFuture::join);
         assertThat(order).containsExactly(0, 9, 5, 1);

@@ -56,9 +56,10 @@ class EntityCacheTest extends NodeTest {
         other = startCaller(myelin.settings());
         // A new context issues no generation for a moment.
         var request = SourceEventsRequest.newBuilder().setGeneration("").build();
-        eventually().until(() -> list(DcbEventStoreGrpc.getSourceMethod(), request)
-                .getLast()
-                .hasGeneration());
+        eventually()
+                .until(() -> list(DcbEventStoreGrpc.getSourceMethod(), request)
+                        .getLast()
+                        .hasGeneration());
     }
 
     @Test

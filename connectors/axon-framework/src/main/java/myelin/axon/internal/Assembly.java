@@ -55,7 +55,7 @@ public final class Assembly {
     private static final class Components {
         static void register(ComponentRegistry registry, Settings settings) {
             registry.registerComponent(ComponentDefinition.ofType(Connections.class)
-                    .withBuilder(any -> new Connections(settings))
+                    .withBuilder(_ -> new Connections(settings))
                     .onStart(Phase.EXTERNAL_CONNECTIONS, Connections::start)
                     .onShutdown(Phase.OUTBOUND_COMMAND_CONNECTORS, Connections::finishOutbound)
                     .onShutdown(Phase.EXTERNAL_CONNECTIONS, Connections::close));
@@ -109,10 +109,12 @@ public final class Assembly {
                     .<MyelinCommandBus>with(
                             (configuration, name, local) -> new MyelinCommandBus(local, configuration, storesEvents))
                     .order(BUS_ORDER)
-                    .onStart(Phase.INBOUND_COMMAND_CONNECTOR, bus -> bus.handlers()
-                            .start())
-                    .onShutdown(Phase.INBOUND_COMMAND_CONNECTOR, bus -> bus.handlers()
-                            .stop()));
+                    .onStart(
+                            Phase.INBOUND_COMMAND_CONNECTOR,
+                            bus -> bus.handlers().start())
+                    .onShutdown(
+                            Phase.INBOUND_COMMAND_CONNECTOR,
+                            bus -> bus.handlers().stop()));
             registry.registerDecorator(DecoratorDefinition.forType(QueryBus.class)
                     .<MyelinQueryBus>with((configuration, name, local) -> new MyelinQueryBus(local, configuration))
                     .order(BUS_ORDER)

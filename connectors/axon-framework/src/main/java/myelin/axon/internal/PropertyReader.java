@@ -23,7 +23,7 @@ record PropertyReader(String prefix, UnaryOperator<String> lookup) {
         String value = text(name, fallback);
         try {
             return parser.apply(value);
-        } catch (IllegalArgumentException | ArithmeticException e) {
+        } catch (IllegalArgumentException | ArithmeticException _) {
             throw new IllegalArgumentException(
                     "%s%s must be %s, but is \"%s\"".formatted(prefix, name, expected, value));
         }

@@ -34,9 +34,9 @@ public record Instance(AxonConfiguration configuration, Courses courses) {
 
     /** Stores the events in one transaction. */
     public void publish(Object... events) {
-        FutureUtils.joinAndUnwrap(
-                get(UnitOfWorkFactory.class).create().executeWithResult(context -> get(EventStore.class)
-                        .publish(context, messages(events))));
+        FutureUtils.joinAndUnwrap(get(UnitOfWorkFactory.class)
+                .create()
+                .executeWithResult(context -> get(EventStore.class).publish(context, messages(events))));
     }
 
     public static List<EventMessage> messages(Object... events) {

@@ -84,9 +84,11 @@ public abstract class NodeTest {
 
     protected static void addProjection(EventSourcingConfigurer configurer, Courses courses) {
         Configurers.withQueryHandlers(configurer, courses);
-        Configurers.withProcessor(configurer, "students", courses, (any, processor) -> processor
-                .initialSegmentCount(1)
-                .tokenClaimInterval(100));
+        Configurers.withProcessor(
+                configurer,
+                "students",
+                courses,
+                (any, processor) -> processor.initialSegmentCount(1).tokenClaimInterval(100));
     }
 
     protected final NetworkProxy startProxy() {

@@ -123,9 +123,10 @@ public final class MyelinCommandBus implements CommandBus {
 
     private CompletableFuture<CommandResultMessage> send(Connection connection, CommandMessage command) {
         Command request = encode(command);
-        var response = connection.whenConnected().thenCompose(link -> link.call(
-                        CommandServiceGrpc.getDispatchMethod(), request)
-                .exceptionallyCompose(error -> CompletableFuture.failedFuture(CommandErrors.lost(error))));
+        var response = connection
+                .whenConnected()
+                .thenCompose(link -> link.call(CommandServiceGrpc.getDispatchMethod(), request)
+                        .exceptionallyCompose(error -> CompletableFuture.failedFuture(CommandErrors.lost(error))));
         pool.growDuring(response);
         return response.handleAsync(this::decode, connection.threads().callbacks());
     }

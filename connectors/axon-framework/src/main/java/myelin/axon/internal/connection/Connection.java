@@ -42,7 +42,7 @@ public final class Connection {
     private final Set<PlatformStream> streams = ConcurrentHashMap.newKeySet();
 
     private final Thread thread;
-    private volatile BiConsumer<PlatformStream, PlatformOutboundInstruction> instructionListener = (stream, any) -> {};
+    private volatile BiConsumer<PlatformStream, PlatformOutboundInstruction> instructionListener = (stream, _) -> {};
     private volatile PlatformStream current;
     /** The outcome of the search that is in progress or comes next. */
     private volatile CompletableFuture<Link> search = new CompletableFuture<>();
@@ -115,9 +115,12 @@ public final class Connection {
 
     /** Makes a call that is safe to repeat and has few responses, and returns all of them. */
     public <Q, R extends MessageLite> List<R> list(MethodDescriptor<Q, R> method, Q request) {
-        return retrying(method, request, inbox -> Stream.generate(() -> inbox.take(settings.retryTimeout()))
-                .takeWhile(Objects::nonNull)
-                .toList());
+        return retrying(
+                method,
+                request,
+                inbox -> Stream.generate(() -> inbox.take(settings.retryTimeout()))
+                        .takeWhile(Objects::nonNull)
+                        .toList());
     }
 
     private <Q, R extends MessageLite, T> T retrying(
@@ -159,7 +162,7 @@ public final class Connection {
         thread.interrupt();
         try {
             thread.join(settings.connectTimeout());
-        } catch (InterruptedException e) {
+        } catch (InterruptedException _) {
             Thread.currentThread().interrupt();
         }
         current = null;
@@ -209,7 +212,7 @@ public final class Connection {
                 }
                 Thread.sleep(backoff.nextPauseMs());
             }
-        } catch (InterruptedException | ExecutionException e) {
+        } catch (InterruptedException | ExecutionException _) {
             logger.debug("Stopped connecting to context {}", context);
         }
     }

@@ -63,17 +63,15 @@ final class ConnectionAdvice {
     }
 
     private static MyelinException withAdvice(MyelinException failure, String context) {
-        String advice =
-                switch (failure.code()) {
-                    case Errors.TOKEN_MISSING, Errors.TOKEN_INVALID ->
-                        "Set axon.axonserver.token to the token of an application that has a role in context "
-                                + context;
-                    case Errors.CONTEXT_NOT_FOUND ->
-                        "The application's own context is axon.axonserver.context. \"myelin register-context -c %s --dcb\" creates it"
-                                .formatted(context);
-                    case Errors.UNSUPPORTED -> "Check that axon.axonserver.servers names the gRPC port of Myelin";
-                    default -> null;
-                };
+        String advice = switch (failure.code()) {
+            case Errors.TOKEN_MISSING, Errors.TOKEN_INVALID ->
+                "Set axon.axonserver.token to the token of an application that has a role in context " + context;
+            case Errors.CONTEXT_NOT_FOUND ->
+                "The application's own context is axon.axonserver.context. \"myelin register-context -c %s --dcb\" creates it"
+                        .formatted(context);
+            case Errors.UNSUPPORTED -> "Check that axon.axonserver.servers names the gRPC port of Myelin";
+            default -> null;
+        };
         return advice == null
                 ? failure
                 : new MyelinException(

@@ -80,7 +80,7 @@ public final class Connections implements AutoCloseable {
     public void awaitDuringShutdown(CompletableFuture<?> step, String description) {
         try {
             Futures.await(step, shutdownTimeLeft(), description);
-        } catch (MyelinException e) {
+        } catch (MyelinException _) {
             logger.warn("Shutting down before {} have finished. See axon.myelin.shutdown-timeout", description);
         }
     }

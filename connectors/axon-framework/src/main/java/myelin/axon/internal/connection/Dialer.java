@@ -74,7 +74,7 @@ final class Dialer {
                 for (InetAddress ip : InetAddress.getAllByName(server.getHost())) {
                     servers.add(new InetSocketAddress(ip, server.getPort()));
                 }
-            } catch (UnknownHostException e) {
+            } catch (UnknownHostException _) {
                 servers.add(InetSocketAddress.createUnresolved(server.getHost(), server.getPort()));
             }
         }
@@ -103,7 +103,7 @@ final class Dialer {
             PlatformStream joined = join(connect(node), node);
             asked.close("the client was assigned to another node");
             return joined;
-        } catch (MyelinException e) {
+        } catch (MyelinException _) {
             // Behind a port mapping, the node's own address is unreachable.
             return join(asked, server);
         }

@@ -18,7 +18,7 @@ public final class Futures {
             return future.get(timeout.toNanos(), TimeUnit.NANOSECONDS);
         } catch (InterruptedException e) {
             throw Errors.interrupted(e);
-        } catch (TimeoutException e) {
+        } catch (TimeoutException _) {
             throw Errors.connectionFailed("%s did not respond within %d ms".formatted(source, timeout.toMillis()));
         } catch (ExecutionException e) {
             throw Errors.from(e);

@@ -233,7 +233,7 @@ final class Append {
         try {
             return firstNumbers.entrySet().stream()
                     .anyMatch(first -> highestNumber(first.getKey()) >= first.getValue());
-        } catch (MyelinException e) {
+        } catch (MyelinException _) {
             return false;
         }
     }
@@ -262,7 +262,7 @@ final class Append {
         try {
             EventWithToken first = read.take();
             return first != null && first.getEvent().getMessageIdentifier().equals(firstEventId);
-        } catch (MyelinException e) {
+        } catch (MyelinException _) {
             // The request has taken effect in any case, which is all that a repeat claims.
             return false;
         } finally {

@@ -146,7 +146,7 @@ final class DcbEngine extends Engine {
             Receipt receipt;
             try {
                 receipt = decision == null ? append.run(null, "") : decision.commit(append);
-            } catch (Append.Conflict e) {
+            } catch (Append.Conflict _) {
                 throw AppendEventsTransactionRejectedException.conflictingEventsDetected(condition.consistencyMarker());
             }
             if (decision != null) {

@@ -98,12 +98,12 @@ public final class DeadlineScheduler implements Deadlines {
         Map<String, Change> changes = Collections.synchronizedMap(new LinkedHashMap<>());
         context.runOn(
                 CommitPhase.SCHEDULE_DEADLINES,
-                any -> changes.forEach((key, change) -> {
+                _ -> changes.forEach((key, change) -> {
                     if (change != Change.CANCEL) {
                         apply(key, change);
                     }
                 }));
-        context.runOnAfterCommit(any -> changes.forEach((key, change) -> {
+        context.runOnAfterCommit(_ -> changes.forEach((key, change) -> {
             if (change == Change.CANCEL) {
                 cancelAfterCommit(key);
             }

@@ -104,7 +104,7 @@ public final class Decision {
     public void attachTo(ProcessingContext context) {
         context.putResource(RESOURCE_KEY, this);
         if (key != null || mode == Mode.CACHED) {
-            context.runOn(CommitPhase.CONFIRM_DECISION, any -> confirmBeforeCommit());
+            context.runOn(CommitPhase.CONFIRM_DECISION, _ -> confirmBeforeCommit());
         }
     }
 

@@ -191,7 +191,7 @@ public abstract sealed class Engine permits DcbEngine, AggregateEngine {
         // The list is the transaction's own, to which subscribing processors can still add events.
         Supplier<ConsistencyMarker> store = () ->
                 (events.size() == known.size() ? prepared : prepare(condition, List.copyOf(events), decision)).get();
-        // Not a memoizing supplier, whose monitor would pin a virtual thread for the whole append.
+        // Not a memoizing supplier, which would block a second caller for the whole append.
         var outcome = new CompletableFuture<CompletableFuture<ConsistencyMarker>>();
         var isStarted = new AtomicBoolean();
         Supplier<CompletableFuture<ConsistencyMarker>> commit = () -> {
@@ -201,7 +201,7 @@ public abstract sealed class Engine permits DcbEngine, AggregateEngine {
             return outcome.thenCompose(marker -> marker);
         };
         if (context != null) {
-            context.on(isOwn ? CommitPhase.APPEND_EVENTS : CommitPhase.APPEND_TO_OTHER_CONTEXTS, any -> commit.get());
+            context.on(isOwn ? CommitPhase.APPEND_EVENTS : CommitPhase.APPEND_TO_OTHER_CONTEXTS, _ -> commit.get());
         }
         return commit;
     }

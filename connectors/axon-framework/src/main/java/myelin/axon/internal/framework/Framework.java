@@ -74,8 +74,9 @@ public final class Framework {
 
     /** Returns whether AxonTestFixture is starting the application. It disables only the enhancers that it knows by name. */
     public static boolean isStartedByTestFixture() {
-        return StackWalker.getInstance().walk(frames -> frames.map(StackWalker.StackFrame::getClassName)
-                .anyMatch("org.axonframework.test.fixture.AxonTestFixture"::equals));
+        return StackWalker.getInstance()
+                .walk(frames -> frames.map(StackWalker.StackFrame::getClassName)
+                        .anyMatch("org.axonframework.test.fixture.AxonTestFixture"::equals));
     }
 
     /** Returns the converter of snapshots, which has had a type of its own since 5.1. */
@@ -88,7 +89,7 @@ public final class Framework {
     static Optional<Class<?>> findClass(String name) {
         try {
             return Optional.of(Class.forName(name, false, EventStorageEngine.class.getClassLoader()));
-        } catch (ClassNotFoundException e) {
+        } catch (ClassNotFoundException _) {
             return Optional.empty();
         }
     }

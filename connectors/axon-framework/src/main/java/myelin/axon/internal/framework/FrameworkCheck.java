@@ -104,7 +104,7 @@ public final class FrameworkCheck {
     private static boolean hasEventSourcing() {
         try {
             return EventStorageEngine.class.isInterface();
-        } catch (NoClassDefFoundError e) {
+        } catch (NoClassDefFoundError _) {
             return false;
         }
     }

@@ -11,17 +11,17 @@ import org.axonframework.messaging.core.unitofwork.ProcessingContext;
 
 /**
  * Tells the engine which decision a source belongs to. From 5.0.2 to 5.2, the framework does not pass the {@code
- * ProcessingContext} on, so a decorator of the event store puts the decision into a thread-local variable for the
+ * ProcessingContext} on, so a decorator of the event store puts the decision into a scoped value for the
  * duration of the call. The interfaces of the decorator differ between versions too, so it is a dynamic proxy.
  */
 public final class SourcingScope {
-    private static final ThreadLocal<Decision> CURRENT = new ThreadLocal<>();
+    private static final ScopedValue<Decision> CURRENT = ScopedValue.newInstance();
 
     private SourcingScope() {}
 
     /** Returns the decision that is sourcing an entity on this thread, or null. */
     public static Decision current() {
-        return CURRENT.get();
+        return CURRENT.isBound() ? CURRENT.get() : null;
     }
 
     public static EventStore decorate(EventStore store) {
@@ -42,12 +42,7 @@ public final class SourcingScope {
             if (!method.getName().equals("source") || arguments.length != 1) {
                 return proceed.get();
             }
-            CURRENT.set(decision);
-            try {
-                return proceed.get();
-            } finally {
-                CURRENT.remove();
-            }
+            return ScopedValue.where(CURRENT, decision).call(proceed::get);
         });
     }
 

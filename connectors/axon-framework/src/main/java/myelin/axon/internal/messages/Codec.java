@@ -53,13 +53,12 @@ public record Codec(Converter converter) {
         if (details instanceof String text) {
             return jsonString(text);
         }
-        Class<?> type =
-                switch (details) {
-                    case Map<?, ?> map -> Map.class;
-                    case Collection<?> list -> List.class;
-                    case byte[] relayed -> Object.class;
-                    default -> details.getClass();
-                };
+        Class<?> type = switch (details) {
+            case Map<?, ?> map -> Map.class;
+            case Collection<?> list -> List.class;
+            case byte[] relayed -> Object.class;
+            default -> details.getClass();
+        };
         ByteString data = ByteString.copyFrom(converter.<byte[]>convert(details, byte[].class));
         return serialized(type.getName(), MessageType.DEFAULT_VERSION, data);
     }
@@ -176,7 +175,7 @@ public record Codec(Converter converter) {
         try {
             return ByteString.copyFromUtf8(
                     JsonParser.parseString(data.toStringUtf8()).getAsString());
-        } catch (JsonParseException e) {
+        } catch (JsonParseException _) {
             return data;
         }
     }

@@ -67,7 +67,7 @@ public final class HandlerRegistry {
         synchronized (this) {
             isRunning = true;
         }
-        connections.own().onLink(any -> refresh());
+        connections.own().onLink(_ -> refresh());
         awaitSubscriptions();
     }
 

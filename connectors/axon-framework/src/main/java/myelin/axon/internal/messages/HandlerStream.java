@@ -125,7 +125,7 @@ public abstract class HandlerStream<Q, R> implements Call.Listener<R> {
         CompletableFuture.allOf(
                         names.stream().map(name -> instruct(name, false)).toArray(CompletableFuture[]::new))
                 .thenRun(() -> unsubscribed.complete(null))
-                .handle((none, error) -> work.whenIdle().thenRun(call::halfClose));
+                .handle((_, error) -> work.whenIdle().thenRun(call::halfClose));
     }
 
     private CompletableFuture<Void> instruct(String name, boolean isWanted) {

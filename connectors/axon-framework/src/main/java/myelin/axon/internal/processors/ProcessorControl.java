@@ -56,7 +56,7 @@ public final class ProcessorControl {
                     : report.engine().connection();
             var controlled = new Controlled(report, connection);
             var reporter = new SerialTask(connections.threads().callbacks(), () -> send(controlled));
-            byConnection.computeIfAbsent(connection, any -> new HashMap<>()).put(processor.name(), controlled);
+            byConnection.computeIfAbsent(connection, _ -> new HashMap<>()).put(processor.name(), controlled);
             timers.add(connections
                     .threads()
                     .timer()
@@ -78,7 +78,7 @@ public final class ProcessorControl {
         configuration.getModuleConfigurations().forEach(module -> find(module, found));
         for (EventProcessor processor :
                 configuration.getComponents(EventProcessor.class).values()) {
-            found.computeIfAbsent(processor, any -> ProcessorReport.of(processor, configuration, engineOf));
+            found.computeIfAbsent(processor, _ -> ProcessorReport.of(processor, configuration, engineOf));
         }
     }
 

@@ -86,7 +86,7 @@ record ResponseShape(Kind kind, String arrayType, boolean hasBareStrings) {
             return JsonParser.parseString(payload.getData().toStringUtf8()).getAsJsonArray().asList().stream()
                     .map(element -> Codec.serialized(OBJECT, "", ByteString.copyFromUtf8(element.toString())))
                     .toList();
-        } catch (JsonParseException | IllegalStateException e) {
+        } catch (JsonParseException | IllegalStateException _) {
             return List.of(payload);
         }
     }
@@ -107,7 +107,7 @@ record ResponseShape(Kind kind, String arrayType, boolean hasBareStrings) {
                     .getAsJsonObject()
                     .get(EXPECTED_TYPE);
             return type == null ? OBJECT : type.getAsString();
-        } catch (JsonParseException | IllegalStateException | UnsupportedOperationException e) {
+        } catch (JsonParseException | IllegalStateException | UnsupportedOperationException _) {
             return OBJECT;
         }
     }

@@ -109,7 +109,7 @@ final class Subscribers {
 
         /** Waits until the server has everything from the old stream, so that no update overtakes another. */
         void moveTo(QueryHandlerStream next) {
-            stream.unsubscribed().whenComplete((none, lost) -> {
+            stream.unsubscribed().whenComplete((_, lost) -> {
                 mayHaveLostUpdates |= lost != null && hasSentUpdates;
                 stream = next;
                 pump.schedule();

@@ -138,9 +138,13 @@ public final class Peer {
         configurer.componentRegistry(registry -> registry.registerComponent(
                 TokenStore.class,
                 configuration -> TokenTable.open(database, configuration.getComponent(MessageConverter.class))));
-        Configurers.withProcessor(configurer, "deposits", projection, (configuration, processor) -> processor
-                .tokenStore(configuration.getComponent(TokenStore.class))
-                .initialSegmentCount(1));
+        Configurers.withProcessor(
+                configurer,
+                "deposits",
+                projection,
+                (configuration, processor) -> processor
+                        .tokenStore(configuration.getComponent(TokenStore.class))
+                        .initialSegmentCount(1));
     }
 
     private String stop() {
