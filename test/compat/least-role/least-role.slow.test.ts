@@ -90,7 +90,7 @@ async function connect(clientId: string, context: string) {
   })
   write({ $case: 'register', value: { clientId, componentName: 'shop', tags: {}, version: '4.6' } })
   const segment = { caughtUp: true, replaying: false, onePartOf: 2, tokenPosition: 0, errorState: '' }
-  write({
+  const report: PlatformInboundInstruction['request'] = {
     $case: 'eventProcessorInfo',
     value: {
       processorName: 'view',
@@ -104,7 +104,11 @@ async function connect(clientId: string, context: string) {
       isStreamingProcessor: true,
       loadBalancingStrategyName: ''
     }
-  })
+  }
+  write(report)
+  // The server forgets a processor that is no longer reported.
+  const reporting = setInterval(write, 500, report)
+  t.teardown(() => clearInterval(reporting))
   const path = `/v1/components/shop/processors?context=${context}`
   await until('the processor is known', async () => (await send('SETUP', 'GET', path)).text.includes('view'))
 }
