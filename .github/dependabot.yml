@@ -16,7 +16,7 @@ updates:
       # Follows the oldest supported version of Node.
       - dependency-name: "@types/node"
         update-types: ["version-update:semver-major"]
-      # dependency-cruiser and tap need the compiler API of TypeScript 5. The compiler itself is @typescript/native.
+      # dependency-cruiser and our scripts need the compiler API, which TypeScript 7 lacks. The compiler itself is @typescript/native.
       - dependency-name: typescript
         update-types: ["version-update:semver-major"]
 

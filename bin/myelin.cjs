@@ -1,5 +1,14 @@
 #!/usr/bin/env node
 'use strict'
+// This file must be valid on old versions of Node.js too, so that they get as far as this check.
+const NODE_MAJOR_MIN = 26
+if (Number.parseInt(process.versions.node, 10) < NODE_MAJOR_MIN) {
+  process.stderr.write(
+    `Myelin needs Node.js ${NODE_MAJOR_MIN} or later, but ${process.execPath} is ${process.version}. Upgrade Node.js, and run the command again\n`
+  )
+  process.exit(1)
+}
+
 const { existsSync, mkdirSync, statSync } = require('node:fs')
 const { enableCompileCache } = require('node:module')
 const { join } = require('node:path')
@@ -17,8 +26,8 @@ if (!existsSync(join(root, MAIN))) {
 }
 
 // Whoever can write cached code can run code as the server, so the cache is inside the bundle, and only the bundle's owner uses it (ADR 68).
-// Node.js 20 has no cache. Later versions prefer NODE_COMPILE_CACHE and NODE_DISABLE_COMPILE_CACHE to this call.
-if (enableCompileCache !== undefined && statSync(join(root, MAIN)).uid === process.geteuid?.()) {
+// Node.js prefers NODE_COMPILE_CACHE and NODE_DISABLE_COMPILE_CACHE to this call.
+if (statSync(join(root, MAIN)).uid === process.geteuid?.()) {
   const directory = join(root, 'dist/bundle/compile-cache')
   try {
     mkdirSync(directory, { recursive: true, mode: 0o700 })

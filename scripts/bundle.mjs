@@ -16,6 +16,8 @@ const root = fileURLToPath(new URL('../', import.meta.url))
 const target = join(root, 'dist/bundle')
 const fingerprintFile = join(target, 'inputs.sha256')
 
+const NODE_TARGET = 'node26'
+
 const INPUT_DIRECTORIES = ['src', 'plugins', 'scripts', 'examples/university']
 const INPUT_FILES = [
   'tsconfig.json',
@@ -77,8 +79,6 @@ async function bundle() {
     // The package's exports: `myelin/plugin` and `myelin/testing`.
     'src/plugin-api',
     'src/testing',
-    // Node loads this file by URL, so it must remain a separate file.
-    'src/kernel/loader/myelin-package-hooks',
     // The kernel and the command line find these at run time.
     ...[
       ...filesNamed('plugins', 'index.ts'),
@@ -100,7 +100,7 @@ async function bundle() {
     chunkNames: 'src/kernel/loader/[name]-[hash]',
     format: 'esm',
     platform: 'node',
-    target: 'node20',
+    target: NODE_TARGET,
     minifyWhitespace: true,
     inject: ['./scripts/packaging/hot-globals.mjs'],
     // The package's main file is UMD, whose `require` calls esbuild cannot follow.
@@ -127,7 +127,7 @@ async function bundle() {
     external: ['myelin/client'],
     format: 'esm',
     platform: 'node',
-    target: 'node20',
+    target: NODE_TARGET,
     logLevel: 'warning'
   })
   // A worker starts while a client waits, so it is one file with only the modules that it uses.
@@ -140,7 +140,7 @@ async function bundle() {
     plugins: [dropUnusedModules],
     format: 'esm',
     platform: 'node',
-    target: 'node20',
+    target: NODE_TARGET,
     logLevel: 'warning'
   }
   const programs = [{ entryPoints: ['plugins/eventstore/read-workers/worker-main.ts'] }]
@@ -189,7 +189,7 @@ async function bundleClient() {
     plugins: [unmapCodecs],
     format: 'cjs',
     platform: 'node',
-    target: 'node20',
+    target: NODE_TARGET,
     logLevel: 'warning',
     logOverride: { 'empty-import-meta': 'error' }
   })

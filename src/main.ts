@@ -1,3 +1,4 @@
+import { flushCompileCache } from 'node:module'
 import { certsCommand } from '../plugins/tls/certs-command.js'
 import {
   type CliEnvironment,
@@ -19,7 +20,6 @@ import {
   type StartRequest,
   StatusLine,
   type StopRequest,
-  saveCompileCache,
   warnIfAdvertisedHostIsClosed,
   warnIfDataIsWorldReadable,
   warnIfUnauthenticated,
@@ -126,7 +126,8 @@ async function run({ argv, explain, loopback }: StartRequest, stop: StopRequest)
     )
     const dashboardUrl = kernel.resolve(optional(DashboardAddress))?.url
     if (dashboardUrl !== undefined) log.info(`Dashboard: ${dashboardUrl}`)
-    saveCompileCache()
+    // Node.js would write the cache only on exit, which a killed process never reaches.
+    flushCompileCache()
     return await runUntilStopped(kernel, stop)
   } finally {
     pidFile.remove()

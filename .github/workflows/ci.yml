@@ -20,7 +20,6 @@ jobs:
         include:
           - { job: checks, shard: 1/1 }
           - { job: nemesis, shard: 1/1 }
-          - { job: node-20, shard: 1/1 }
           - { job: simulation, shard: 1/1 }
           - { job: tests, shard: 1/4 }
           - { job: tests, shard: 2/4 }

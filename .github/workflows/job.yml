@@ -16,7 +16,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: ${{ inputs.full && 350 || 40 }}
     container:
-      image: node:24-bookworm
+      image: node:26-bookworm
       # Some tests create network namespaces and mount small file systems.
       options: --privileged --init
     steps:

@@ -63,7 +63,7 @@ async function outage(client: Client, kill: () => Promise<void>, attemptMs: numb
   return timed(async () => {
     await kill()
     const attempts: Promise<boolean>[] = []
-    for (const endMs = performance.now() + DEADLINE_MS; performance.now() < endMs; ) {
+    for (const endMs = performance.now() + DEADLINE_MS; performance.now() < endMs;) {
       const attempt = succeeds(append())
       attempts.push(attempt.then(isAcknowledged => isAcknowledged || new Promise(() => {})))
       const retry = Promise.race([attempt, delay(attemptMs, false, { ref: false })]).then(() =>

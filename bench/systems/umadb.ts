@@ -72,7 +72,7 @@ class UmaClient implements Client {
     let received = 0
     let head = 0
     await this.connection.call(READ, request, (bytes, from, to) => {
-      for (cursor.reset(bytes, from, to); cursor.find(1); ) received++
+      for (cursor.reset(bytes, from, to); cursor.find(1);) received++
       if (cursor.reset(bytes, from, to).find(2)) head = cursor.value
     })
     expectCount('events from UmaDB', received, events)

@@ -1,5 +1,5 @@
 # Builds the image from the output of `npm pack`. See ../README.md.
-ARG BASE=node:24-bookworm-slim
+ARG BASE=node:26-bookworm-slim
 
 FROM ${BASE} AS install
 COPY myelin-*.tgz /tmp/package/

@@ -56,7 +56,7 @@ function checksum(record) {
 
 function decodeBody(body) {
   const changes = []
-  for (let position = 0; position < body.length; ) {
+  for (let position = 0; position < body.length;) {
     const keyEnd = position + 8 + body.readUInt32BE(position)
     const valueLength = body.readUInt32BE(position + 4)
     const key = Buffer.from(body.subarray(position + 8, keyEnd))

@@ -4,7 +4,7 @@ import {
   type Finding,
   scheduleContextScan
 } from '../../src/cluster/index.js'
-import { type Clock, groupBy, type Logger, type Timer } from '../../src/kernel/index.js'
+import type { Clock, Logger, Timer } from '../../src/kernel/index.js'
 
 const POLL_MS = 1000
 /** How long a problem must last to be logged. `broken` is longer than a normal election, and `degraded` longer than a node restart. */
@@ -78,7 +78,7 @@ export class HealthLog {
   /** Logs leader changes. Contexts with the same change share one line, because a node may lead a thousand contexts. */
   #logLeaderChanges(contexts: readonly ContextDescription[]): void {
     const previousLeader = (context: string) => this.#leaders.get(context) ?? null
-    const changes = groupBy(
+    const changes = Map.groupBy(
       contexts.filter(({ context, leader }) => leader !== previousLeader(context)),
       ({ context, leader }) => JSON.stringify([previousLeader(context), leader])
     )

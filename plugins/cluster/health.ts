@@ -6,7 +6,7 @@ import {
   type FormationStatus,
   LAG_THRESHOLD_MS
 } from '../../src/cluster/index.js'
-import { formatList, groupBy, type HealthCheck, healthOf, type Problem } from '../../src/kernel/index.js'
+import { formatList, type HealthCheck, healthOf, type Problem } from '../../src/kernel/index.js'
 
 /** Creates the `cluster` component of /actuator/health, which lists the peer connections and the findings about the cluster. */
 export function clusterHealth(
@@ -81,7 +81,7 @@ export function upgradeHealth({ reports }: Pick<Cluster, 'reports'>): HealthChec
     name: 'upgrade',
     check: () => {
       const versions = reports.versions().sort((a, b) => (a.node < b.node ? -1 : 1))
-      const releases = [...groupBy(versions, ({ version }) => version)].map(
+      const releases = [...Map.groupBy(versions, ({ version }) => version)].map(
         ([version, same]) =>
           `${formatList(same.map(({ node }) => node))} ${same.length === 1 ? 'runs' : 'run'} ${version ?? 'an earlier release'}`
       )

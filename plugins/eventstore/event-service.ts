@@ -297,7 +297,7 @@ const decodeRequest = requestDecoder('event.GetAggregateSnapshotsRequest', GetAg
 async function* aggregateSnapshots(store: ContextStore, request: Buffer): AsyncIterable<Buffer[]> {
   const { aggregateId, initialSequence, maxSequence, maxResults } = decodeRequest(request)
   let to = maxSequence === 0 && initialSequence === 0 ? Number.MAX_SAFE_INTEGER : maxSequence
-  for (let remaining = maxResults > 0 ? maxResults : Number.POSITIVE_INFINITY; remaining > 0; ) {
+  for (let remaining = maxResults > 0 ? maxResults : Number.POSITIVE_INFINITY; remaining > 0;) {
     const batch = await store.feature(snapshotFeature).list(aggregateId, initialSequence, to, 1)
     if (batch.length === 0) return
     to = scanEvent(batch[0]!).sequenceNumber - 1

@@ -82,7 +82,7 @@ async function* read(
   }
 
   // The rest of a batch is read again, because nobody would be charged for it while the client is slow.
-  for (let isCut = true; isCut; ) {
+  for (let isCut = true; isCut;) {
     isCut = false
     for await (const batch of reads.source({ from, criteria: [] }, STORED_FORMAT, end, call)) {
       const { count } = batch

@@ -1,4 +1,4 @@
-import { type Clock, getOrCreate } from '../../src/kernel/index.js'
+import type { Clock } from '../../src/kernel/index.js'
 import type { CallObserver, GrpcMethod } from '../../src/wire/grpc/index.js'
 
 const PLATFORM_STREAM = '/io.axoniq.axonserver.grpc.control.PlatformService/OpenStream'
@@ -23,7 +23,7 @@ export class ConnectionActivity {
   /** Tracks the connection `peer` from `address`. Returns the function to call when it has closed. */
   add(peer: string, address: string): () => void {
     const connection = new Connection(peer, this.clock)
-    const host = getOrCreate(this.#hosts, address, () => ({
+    const host = this.#hosts.getOrInsertComputed(address, () => ({
       connections: new Set<Connection>(),
       activeAtMs: Number.NEGATIVE_INFINITY
     }))

@@ -1,4 +1,3 @@
-import { groupBy } from '../../src/kernel/index.js'
 import { type Messaging, type ProcessorStatus, statusFor } from '../../src/messaging/index.js'
 import {
   type ClientApplication,
@@ -46,21 +45,24 @@ async function overviewOf(
     processors.list()
   ])
   const byComponent = <Row extends { context: string; componentName: string }>(rows: readonly Row[]) =>
-    groupBy(
+    Map.groupBy(
       rows.filter(row => row.context === context),
       row => row.componentName
     )
   const clientsOf = byComponent(clients.rows)
   const commandHandlersOf = byComponent(commandHandlers.rows)
   const queryHandlersOf = byComponent(queryHandlers.rows)
-  const reportsOf = groupBy(
+  const reportsOf = Map.groupBy(
     statuses
       .filter(status => status.context === context)
       .flatMap(status => toReports(statusFor(rights, status))),
     report => report.streamId
   )
   const applicationOf = (name: string): ClientApplication => {
-    const queries = groupBy(queryHandlersOf.get(name)?.flatMap(row => row.queries) ?? [], query => query.name)
+    const queries = Map.groupBy(
+      queryHandlersOf.get(name)?.flatMap(row => row.queries) ?? [],
+      query => query.name
+    )
     return {
       name,
       clients: clientsOf.get(name)!.map(({ clientId, node, streamId }) => ({

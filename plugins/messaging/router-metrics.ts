@@ -2,7 +2,6 @@ import {
   counter,
   diagnostic,
   gauge,
-  groupBy,
   histogram,
   type Measurement,
   type MetricsSource,
@@ -133,7 +132,7 @@ function messageTimer(name: string, description: string, durations: MessageTimer
 
 /** Returns one timer per handler and query name, aggregated over all callers. */
 function* responseTimes({ stats }: QueryRouter): Iterable<Measurement> {
-  const groups = groupBy(
+  const groups = Map.groupBy(
     stats.timers.values(),
     ({ context, request, target }) => `${context}\n${request}\n${target}`
   )

@@ -16,8 +16,6 @@ export interface Binding {
   readonly packageName: string
   readonly family: EngineFamily
   readonly engineName: string
-  /** The Node versions for which the package is made, as a semver range. */
-  readonly nodeVersions: string
   /** The package file that contains the engine version, and the pattern that extracts the version numbers from it. */
   readonly versionFile: string
   readonly versionNumbers: RegExp
@@ -28,31 +26,28 @@ export interface Binding {
 /** The supported bindings, in order of preference. */
 export const BINDINGS: readonly Binding[] = [
   {
-    name: 'rocksdb',
-    packageName: 'rocksdb',
-    family: 'rocksdb',
-    engineName: 'RocksDB',
-    nodeVersions: '<22',
-    versionFile: 'deps/rocksdb/rocksdb/include/rocksdb/version.h',
-    versionNumbers: /#define ROCKSDB_(?:MAJOR|MINOR|PATCH) (\d+)/g,
-    create: (library, location) => new LeveldownEngine((library as (location: string) => Leveldown)(location))
-  },
-  {
     name: 'harperfast',
     packageName: '@harperfast/rocksdb-js',
     family: 'rocksdb',
     engineName: 'RocksDB',
-    nodeVersions: '^22.18 || >=24',
     versionFile: 'package.json',
     versionNumbers: /"rocksdb":\s*\{\s*"version":\s*"([\d.]+)/g,
     create: (library, location) => new HarperfastEngine(library as HarperfastLibrary, location)
+  },
+  {
+    name: 'rocksdb',
+    packageName: 'rocksdb',
+    family: 'rocksdb',
+    engineName: 'RocksDB',
+    versionFile: 'deps/rocksdb/rocksdb/include/rocksdb/version.h',
+    versionNumbers: /#define ROCKSDB_(?:MAJOR|MINOR|PATCH) (\d+)/g,
+    create: (library, location) => new LeveldownEngine((library as (location: string) => Leveldown)(location))
   },
   {
     name: 'classic-level',
     packageName: 'classic-level',
     family: 'leveldb',
     engineName: 'LevelDB',
-    nodeVersions: '*',
     versionFile: 'deps/leveldb/leveldb-1.20/include/leveldb/db.h',
     versionNumbers: /k(?:Major|Minor)Version = (\d+)/g,
     create: (library, location) => new ClassicLevelEngine(library as ClassicLevelLibrary, location)

@@ -22,9 +22,8 @@ export interface BindingChoice {
   readonly skipped: readonly string[]
 }
 
-/** npm installs only the engines that suit the Node version that it runs on. */
 const REINSTALL_ADVICE =
-  'If the Node version has changed, reinstall Myelin: run "npm ci" in a clone, or "npm install -g myelin-*.tgz" for the package'
+  'If a package is missing, reinstall Myelin with its optional dependencies: run "npm ci" in a clone, or "npm install -g myelin-*.tgz" for the package'
 
 /**
  * Returns the first binding that is installed, is compatible with the directory, and works on this machine. The binding that wrote the
@@ -63,15 +62,12 @@ function candidates({ setting, marker }: ChooseBindingOptions): readonly Binding
 }
 
 async function check(
-  { packageName, nodeVersions }: Binding,
+  { packageName }: Binding,
   installed: InstalledBinding | undefined,
-  { marker, runtime, verify }: ChooseBindingOptions
+  { marker, verify }: ChooseBindingOptions
 ): Promise<ProbeResult> {
-  if (installed === undefined) {
-    return semver.satisfies(runtime.nodeVersion, nodeVersions, { includePrerelease: true })
-      ? { works: false, why: `the package ${packageName} is not installed`, isFinal: false }
-      : { works: false, why: `it requires Node ${nodeVersions}`, isFinal: true }
-  }
+  if (installed === undefined)
+    return { works: false, why: `the package ${packageName} is not installed`, isFinal: false }
   const why = marker === undefined ? undefined : findIncompatibility(marker, installed)
   return why === undefined ? verify(installed) : { works: false, why, isFinal: true }
 }
@@ -100,10 +96,10 @@ function noBindingMessage(options: ChooseBindingOptions, skipped: readonly strin
   const runtime = describeRuntime(options.runtime)
   const reasons = skipped.join('; ')
   if (marker !== undefined) {
-    return `No storage engine can open ${directory}. ${REINSTALL_ADVICE}. The directory was written by ${marker.binding} ${marker.bindingVersion}, and this is ${runtime} (${reasons}). On Node 22.18 or later, Myelin can open directories written by any earlier engine. Otherwise, run a Node version that ${marker.binding} supports, with myelin.storage.engine=auto. ${REPLACE_NODE_ADVICE}`
+    return `No storage engine can open ${directory}. ${REINSTALL_ADVICE}. The directory was written by ${marker.binding} ${marker.bindingVersion}, and this is ${runtime} (${reasons}). Run the release of Myelin that wrote it or a later one, with myelin.storage.engine=auto. ${REPLACE_NODE_ADVICE}`
   }
   if (setting !== 'auto') {
-    return `myelin.storage.engine=${setting} does not work with ${runtime} (${reasons}). Set myelin.storage.engine=auto, or run a Node version that this engine supports`
+    return `myelin.storage.engine=${setting} does not work with ${runtime} (${reasons}). Set myelin.storage.engine=auto`
   }
-  return `No storage engine works with ${runtime} (${reasons}). Install Node 24. ${REINSTALL_ADVICE}`
+  return `No storage engine works with ${runtime} (${reasons}). ${REINSTALL_ADVICE}`
 }

@@ -13,7 +13,7 @@ const FALLBACK: Problem = {
   meaning:
     'RocksDB was not available when the store was created. Applications are not affected, but LevelDB is tested far less',
   remedy:
-    'Replace the node with one that runs Node.js 24, as docs/how-to/replace-a-node.md describes. To keep LevelDB, set myelin.storage.engine=classic-level and restart the node'
+    'Replace the node with one on which RocksDB runs, as docs/how-to/replace-a-node.md describes. To keep LevelDB, set myelin.storage.engine=classic-level and restart the node'
 }
 
 /** Returns the health check for the `db` component of /actuator/health. */

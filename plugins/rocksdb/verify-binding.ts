@@ -1,6 +1,5 @@
 import { mkdir, readFile, rename, writeFile } from 'node:fs/promises'
-import { dirname } from 'node:path'
-import semver from 'semver'
+import { basename, dirname } from 'node:path'
 import type { InstalledBinding } from './installed-binding.js'
 import type { ProbeResult } from './probe.js'
 import type { Runtime } from './runtime.js'
@@ -29,23 +28,16 @@ export async function verifyBinding(
 }
 
 /**
- * Returns the built-in result for a binding that needs no probe. The prebuilt binary of `rocksdb` 5.2.1 for Linux with glibc is known to
- * work on Node 20: it uses only baseline x86-64 instructions, and every test run loads it. On Node 22 and 24 it always aborts, and each
- * probe would leave a core dump.
+ * Returns the built-in result for a binding that a probe cannot vouch for. With glibc, `rocksdb` is loaded with RTLD_DEEPBIND, and so
+ * bypasses a preloaded allocator such as jemalloc. It would pass that allocator's memory to glibc's `free`, which need not crash at once.
  */
 export function knownResult(
-  { binding, version, isPrebuilt }: InstalledBinding,
-  runtime: Runtime
+  { binding }: InstalledBinding,
+  { libc, preloaded }: Runtime
 ): ProbeResult | undefined {
-  if (binding.name === 'harperfast' && semver.lt(runtime.nodeVersion, '22.18.0'))
-    return { works: false, why: 'it requires Node 22.18 or later', isFinal: true }
-  const isKnownBuild = binding.name === 'rocksdb' && version === '5.2.1' && isPrebuilt
-  const isKnownPlatform = runtime.platform === 'linux' && runtime.arch === 'x64' && runtime.libc === 'glibc'
-  if (!isKnownBuild || !isKnownPlatform) return undefined
-  const nodeMajor = semver.major(runtime.nodeVersion)
-  if (nodeMajor === 20) return { works: true, isFinal: true }
-  if (nodeMajor < 22) return undefined
-  return { works: false, why: 'its prebuilt binary aborts the process on Node 22 and later', isFinal: true }
+  const allocator = preloaded.find(library => basename(library).includes('malloc'))
+  if (binding.name !== 'rocksdb' || libc !== 'glibc' || allocator === undefined) return undefined
+  return { works: false, why: `it cannot run with the preloaded allocator ${allocator}`, isFinal: true }
 }
 
 /**
@@ -89,7 +81,7 @@ export class ProbeCache {
   }
 
   #key({ binding, version, isPrebuilt }: InstalledBinding): string {
-    const { nodeVersion, platform, arch, libc, cpuModel } = this.runtime
+    const { nodeVersion, platform, arch, libc, cpuModel, preloaded } = this.runtime
     const build = isPrebuilt ? 'prebuilt' : 'compiled here'
     return [
       `${binding.packageName} ${version} ${build}`,
@@ -97,7 +89,8 @@ export class ProbeCache {
       platform,
       arch,
       libc,
-      cpuModel
+      cpuModel,
+      ...preloaded
     ].join('; ')
   }
 }

@@ -3,7 +3,6 @@ import {
   type Clock,
   formatList,
   gauge,
-  groupBy,
   type HealthCheck,
   healthOf,
   type MetricsSource,
@@ -58,7 +57,7 @@ function expiryProblems(ports: readonly TlsPortState[], nowMs: number): Problem[
       .filter(certificate => isExpiring(certificate, nowMs))
       .map(certificate => ({ certificate, port: port.config.port, file: fileOf(certificate, port) }))
   )
-  return [...groupBy(uses, ({ certificate }) => certificate.fingerprint256).values()].map(same => {
+  return [...Map.groupBy(uses, ({ certificate }) => certificate.fingerprint256).values()].map(same => {
     const { certificate } = same[0]!
     const hasExpired = expiryMs(certificate) < nowMs
     const names = same.map(({ port }) => port)

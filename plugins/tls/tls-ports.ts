@@ -44,7 +44,6 @@ export class TlsPorts implements Tls {
       return [config.port, new TlsPortState(config, material, { clock, log })] as const
     })
     this.#ports = new Map(await Promise.all(ports))
-    if (ports.length > 0) adviseNewerNode(log)
     this.#renewal = new CertificateReloader({ ports: this.ports, clock, log, intervalMs: checkIntervalMs })
   }
 
@@ -70,17 +69,6 @@ export class TlsPorts implements Tls {
     if (internal === undefined) throw new Error('TLS is not configured for connections between nodes')
     return dialTls(to, internal.config, internal.material.secure)
   }
-}
-
-/** Node.js releases up to this major version no longer receive security fixes. */
-const UNSUPPORTED_NODE = 20
-
-function adviseNewerNode(log: Logger): void {
-  if (Number.parseInt(process.versions.node, 10) > UNSUPPORTED_NODE) return
-  log.info(
-    { node: process.versions.node },
-    'this Node.js version no longer receives security fixes; upgrade if the ports are reachable from untrusted networks'
-  )
 }
 
 /** Returns whether the settings enable TLS for gRPC or HTTP. */

@@ -30,19 +30,12 @@ function document(all, toEnvVarName) {
   const supported = all.filter(({ noEffect }) => noEffect === undefined)
   const ignored = all.filter(({ noEffect }) => noEffect !== undefined)
   const blocks = [introduction(supported.length, ignored.length), '## Supported properties']
-  for (const [title, properties] of groupBy(supported, 'group'))
+  for (const [title, properties] of Map.groupBy(supported, ({ group }) => group))
     blocks.push(`### ${title}`, properties.map(property => entry(property, toEnvVarName)).join('\n'))
   blocks.push(ignoredIntroduction)
-  for (const [reason, properties] of groupBy(ignored, 'noEffect'))
+  for (const [reason, properties] of Map.groupBy(ignored, ({ noEffect }) => noEffect))
     blocks.push(`**${reason}**`, properties.map(ignoredEntry).join('\n'))
   return `${blocks.join('\n\n')}\n`
-}
-
-function groupBy(properties, field) {
-  const groups = new Map()
-  for (const property of properties)
-    groups.set(property[field], [...(groups.get(property[field]) ?? []), property])
-  return groups
 }
 
 function entry(property, toEnvVarName) {

@@ -19,13 +19,20 @@ const ENGINE_FILES = {
   ]
 }
 
-/** Writes each engine to `<root>/dist/engines` as a package without dependencies, unless the same version is already there. */
+/** Writes each engine to `<root>/dist/engines` as a package without dependencies, unless the same versions are already there. */
 export async function vendorEngines(root) {
+  const loader = JSON.parse(readFileSync(join(root, 'node_modules/node-gyp-build/package.json'), 'utf8'))
   for (const [name, files] of Object.entries(ENGINE_FILES)) {
     const source = join(root, 'node_modules', name)
     const target = join(root, 'dist/engines', name)
     const { version, license, main } = JSON.parse(readFileSync(join(source, 'package.json'), 'utf8'))
-    const manifest = JSON.stringify({ name, version, license, main: 'index.cjs' })
+    const manifest = JSON.stringify({
+      name,
+      version,
+      license,
+      main: 'index.cjs',
+      loaderVersion: loader.version
+    })
     const manifestFile = join(target, 'package.json')
     if (existsSync(manifestFile) && readFileSync(manifestFile, 'utf8') === manifest) continue
     rmSync(target, { recursive: true, force: true })

@@ -37,12 +37,7 @@ export interface AccessControlOptions {
 
 /** Why a caller was rejected. Used as a metric tag and as the `cause` of the error. */
 export type RefusalReason =
-  | 'no token'
-  | 'unknown token'
-  | 'expired token'
-  | 'missing role'
-  | 'wrong password'
-  | 'too many attempts'
+  'no token' | 'unknown token' | 'expired token' | 'missing role' | 'wrong password' | 'too many attempts'
 
 /** Authenticates and authorizes callers, using the cluster's applications and users and this node's authenticators. */
 export class AccessControl implements AccessGate {

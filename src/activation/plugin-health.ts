@@ -1,6 +1,6 @@
 import type { Cluster } from '../cluster/index.js'
 import { pluginFeature, REFUSAL_RETRY_MS, scheduleFeature } from '../eventstore/index.js'
-import { type Clock, formatList, groupBy, type HealthCheck, healthOf, type Problem } from '../kernel/index.js'
+import { type Clock, formatList, type HealthCheck, healthOf, type Problem } from '../kernel/index.js'
 
 /** How long the status reports that a scheduled event was refused: until after its next attempt. */
 const REFUSAL_SHOWN_MS = REFUSAL_RETRY_MS + 60_000
@@ -112,7 +112,10 @@ function* differingPlugins({ view }: Pick<Cluster, 'view'>, nodeLocal: readonly 
     )
     .flatMap(({ failing }) => failing.filter(({ isBlocking }) => isBlocking).map(({ plugin }) => plugin))
   for (const plugin of [...new Set(nodeWide)].sort()) {
-    const byVersion = groupBy(reports, ({ loaded }) => loaded.find(({ name }) => name === plugin)?.version)
+    const byVersion = Map.groupBy(
+      reports,
+      ({ loaded }) => loaded.find(({ name }) => name === plugin)?.version
+    )
     // A node that needs the plugin reports that itself, with a better remedy.
     if (byVersion.size === 1 || nodeLocal.includes(plugin) || blocking.includes(plugin)) continue
     const states = [...byVersion].map(

@@ -1,6 +1,6 @@
 // Sizes V8's heap from inside the process, so that it needs no flags (ADR 68). Once a flag has changed, V8 rejects all cached code,
 // including that of Node's own modules. So call these functions only after most code has been loaded.
-import { constants, type NodeGCPerformanceDetail, PerformanceObserver } from 'node:perf_hooks'
+import { constants, PerformanceObserver } from 'node:perf_hooks'
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8'
 
 const INTERVAL_MS = 100
@@ -30,7 +30,7 @@ export function limitOldGeneration(): void {
 const SEMI_SPACE_BYTES = 10 * 1024 * 1024
 
 /**
- * Keeps the young generation as small as on Node.js 20, unless an option such as `--max-semi-space-size` is given. Node.js 24 lets it grow
+ * Keeps the young generation small, unless an option such as `--max-semi-space-size` is given. By default, V8 lets it grow at least
  * four times as large, and dead buffers then wait that much longer to be freed. V8 reads that option only at startup, but the growth
  * factor each time it grows.
  */
@@ -48,7 +48,7 @@ const SPARE_BYTES_MIN = 64 * 1024 * 1024
 const REMAINING_SHARE_MAX = 0.4
 
 /**
- * After a flood, makes the next full collection return the heap's spare pages to the system. Node.js 22 and later otherwise keep them
+ * After a flood, makes the next full collection return the heap's spare pages to the system. V8 otherwise keeps them
  * until the node is idle. Buffers cannot use them, so a flood of buffers would come on top of an earlier flood of objects. Does nothing
  * if the operator has set one of the two flags.
  */
@@ -56,12 +56,10 @@ export function releaseSparePages(): void {
   if (hasNodeOption(/optimize.for.size|semi.space/)) return
   // V8 reads the flag when it starts to mark. If it stayed on, full collections would be several times as frequent.
   const observer = new PerformanceObserver(list => {
-    const kinds = list.getEntries().map(entry => (entry.toJSON().detail as NodeGCPerformanceDetail).kind)
+    const kinds = list.getEntries().map(entry => (entry.toJSON().detail as { kind: number }).kind)
     if (!kinds.includes(constants.NODE_PERFORMANCE_GC_INCREMENTAL)) return
     observer.disconnect()
     setFlagsFromString('--no-optimize-for-size')
-    // Before Node.js 24, the flag also sets this one, which would shrink the young generation of every later worker.
-    setFlagsFromString('--max-semi-space-size=0')
   })
   let peakBytes = 0
   setInterval(() => {

@@ -28,8 +28,7 @@ export {
   listenForStop,
   optimizeEarly,
   restrictFilePermissions,
-  type StopRequest,
-  saveCompileCache
+  type StopRequest
 } from './server-process.js'
 export {
   warnIfAdvertisedHostIsClosed,

@@ -1,4 +1,3 @@
-import module from 'node:module'
 import { constants } from 'node:os'
 import { setFlagsFromString } from 'node:v8'
 import { escapeControls, type Kernel } from '../kernel/index.js'
@@ -69,23 +68,17 @@ export function exitOnUnexpectedErrors(kernel: Kernel): void {
   })
 }
 
-/** Writes the compile cache, if there is one. Node.js would do so only on exit, which a killed process never reaches. */
-export function saveCompileCache(): void {
-  const { flushCompileCache } = module as { flushCompileCache?: () => void }
-  flushCompileCache?.()
-}
-
-/** Keeps Node's pool of small buffers at 8 KiB, as on Node.js 20. Whatever retains a small buffer pins its whole pool, and is not charged. */
+/** Keeps Node's pool of small buffers at 8 KiB instead of 64. Whatever retains a small buffer pins its whole pool, and is not charged. */
 export function limitBufferPool(): void {
   Buffer.poolSize = 8 * 1024
 }
 
 /**
  * Makes V8 optimize hot code five times as early. By default, much of the path of a call waits for tens of thousands of calls, which takes
- * an application that makes one at a time a long while. Call it after startup, whose code is not worth optimizing. Node.js 20 lacks the flag.
+ * an application that makes one at a time a long while. Call it after startup, whose code is not worth optimizing.
  */
 export function optimizeEarly(): void {
-  if (Number.parseInt(process.versions.node, 10) >= 22 && !hasNodeOption(/invocation.count.for.turbofan/))
+  if (!hasNodeOption(/invocation.count.for.turbofan/))
     setFlagsFromString('--invocation-count-for-turbofan=600')
 }
 

@@ -24,13 +24,7 @@ export interface Schema {
 export type Awaitable<T> = T | PromiseLike<T>
 
 type JsonValue =
-  | string
-  | number
-  | boolean
-  | null
-  | undefined
-  | readonly JsonValue[]
-  | { readonly [key: string]: JsonValue }
+  string | number | boolean | null | undefined | readonly JsonValue[] | { readonly [key: string]: JsonValue }
 type LostInJson =
   | ReadonlyMap<unknown, unknown>
   | ReadonlySet<unknown>
@@ -172,8 +166,7 @@ export type ParsedEvent<Reader> = Reader extends { readonly type: string }
 
 /** Matches the events that have all of the tags and any of the types. Either may be omitted, but neither may be empty or undefined. */
 export type Criterion<S = Schema> =
-  | TypedCriterion<S, EventType<S> | EventReader>
-  | { readonly types?: never; readonly tags: Tags<S> }
+  TypedCriterion<S, EventType<S> | EventReader> | { readonly types?: never; readonly tags: Tags<S> }
 
 export interface TypedCriterion<S = Schema, Type = EventType<S>> {
   /** An event definition also matches the types that it had before. */

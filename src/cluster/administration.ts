@@ -1,5 +1,5 @@
 import { LeaderChanges, type PinnedLeader } from '../consensus/index.js'
-import { formatList, groupBy, Mutex, token } from '../kernel/index.js'
+import { formatList, Mutex, token } from '../kernel/index.js'
 import { type CallRights, ServerError } from '../wire/index.js'
 import type { Cluster } from './cluster.js'
 import { countReplicas, type ReplicaCount } from './health/corruption.js'
@@ -315,7 +315,7 @@ export class ClusterAdministration {
   groups(): readonly GroupInfo[] {
     const { metadata } = this.#cluster.admin
     if (!metadata.initialised) return []
-    const byGroup = groupBy(this.#allContexts(), context => context.replicationGroup)
+    const byGroup = Map.groupBy(this.#allContexts(), context => context.replicationGroup)
     return metadata.groups.map(group => {
       const contexts = byGroup.get(group.name) ?? []
       const leading = contexts.find(({ name }) => name === group.name) ?? contexts[0]

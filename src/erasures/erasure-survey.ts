@@ -8,7 +8,7 @@ import {
   hasAllChanges,
   transformationFeature
 } from '../eventstore/index.js'
-import { type Clock, groupBy, reasonOf } from '../kernel/index.js'
+import { type Clock, reasonOf } from '../kernel/index.js'
 import { defineRpc, NodeCallError, type NodeService } from '../peers/index.js'
 import { ServerError } from '../wire/index.js'
 import { type CopyListing, type CopySource, listLocalCopies } from './local-copies.js'
@@ -127,7 +127,7 @@ export class ErasureSurvey implements NodeService {
     // Nodes that share a volume list the same backups, and all members list another context.
     const found = listings.flatMap(({ node, copies }) => copies.map(copy => ({ node, copy })))
     const copies: OlderCopy[] = []
-    for (const same of groupBy(found, ({ copy }) => JSON.stringify(copy)).values()) {
+    for (const same of Map.groupBy(found, ({ copy }) => JSON.stringify(copy)).values()) {
       const { trace, ...place } = same[0]!.copy
       const shared = trace ? await this.#sharedCount(names[0]!, trace) : 0
       const oldest = erasures.findLast(each => each.number > shared || !hasAllChanges(trace!, each))

@@ -11,7 +11,7 @@ let gc: ((options?: { type: 'minor' }) => void) | undefined
 
 /**
  * Frees large, short-lived buffers by collecting the young generation. During a replay or a backup, a thread allocates so little on its own
- * heap that V8 would not do so in time. Node.js 24 then runs full collections instead, which pause all calls ten times as long.
+ * heap that V8 would not do so in time. It then runs full collections instead, which pause all calls ten times as long.
  */
 export class BufferCollector {
   #bytes = 0

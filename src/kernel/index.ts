@@ -76,7 +76,6 @@ export { isAuditLogger, LOG_LEVELS, type LoggerLevel, parseLevel } from './loggi
 export { LoggerControl } from './logging/logger-control.js'
 export { lruCache } from './lru-cache.js'
 export { ManualClock } from './manual-clock.js'
-export { getOrCreate, groupBy } from './maps.js'
 export {
   counter,
   diagnostic,

@@ -26,7 +26,7 @@ export interface PluginClientOptions {
   readonly onError?: ((error: unknown) => void) | undefined
   /** Returns the text that callers, or the status of a persistent stream, show for a handler's error. Defaults to its message. */
   readonly describeError?: ((error: unknown) => string) | undefined
-  /** Records `causationId` and `correlationId`. Defaults to false, because before Node.js 24 it slows down every promise of the server. */
+  /** Records `causationId` and `correlationId`. Defaults to false. */
   readonly causation?: boolean | undefined
   /** Creates spans if an OpenTelemetry SDK is registered. Defaults to false. */
   readonly tracing?: boolean | undefined

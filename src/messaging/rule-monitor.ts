@@ -1,4 +1,4 @@
-import { getOrCreate, SingleFlight, type Timer } from '../kernel/index.js'
+import { SingleFlight, type Timer } from '../kernel/index.js'
 import type { MessagingComponents } from './components.js'
 import { GRACE_MS, INTERVAL_MS } from './progress/progress-monitor.js'
 import type { ProgressWaits } from './progress/progress-waits.js'
@@ -45,7 +45,7 @@ export class RuleMonitor {
         this.#check(context, (rule, meaning) => {
           const key = `${context}/${rule}`
           const sinceMs = this.#mismatches.get(key)?.sinceMs ?? clock.monotonicMs()
-          getOrCreate(mismatches, key, () => ({ context, rule, meaning, sinceMs }))
+          mismatches.getOrInsertComputed(key, () => ({ context, rule, meaning, sinceMs }))
         })
       )
     )

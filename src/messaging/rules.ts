@@ -1,6 +1,6 @@
 // The rules that make queries consistent and commands idempotent. Each is a group of context properties, named `KIND.RULE.SETTING`.
 
-import { formatList, groupBy, parseDuration, parseList } from '../kernel/index.js'
+import { formatList, parseDuration, parseList } from '../kernel/index.js'
 
 type Properties = Readonly<Record<string, string>>
 
@@ -101,7 +101,7 @@ function parseRules(properties: Properties): Rules {
   const idempotency: IdempotencyRule[] = []
   const invalid: Rules['invalid'][number][] = []
   const set = Object.keys(properties).filter(key => isRuleProperty(key) && properties[key] !== '')
-  for (const [prefix, keys] of groupBy(set.sort(), key => key.split('.', 2).join('.'))) {
+  for (const [prefix, keys] of Map.groupBy(set.sort(), key => key.split('.', 2).join('.'))) {
     try {
       const rule = new RuleProperties(prefix, keys, properties)
       if (rule.isOff) continue

@@ -162,7 +162,7 @@ class NodeFile implements OpenFile {
   writeNow(buffers: readonly Buffer[], position: number): void {
     const bytes = buffers.length === 1 ? buffers[0]! : Buffer.concat(buffers)
     try {
-      for (let done = 0; done < bytes.length; )
+      for (let done = 0; done < bytes.length;)
         done += writeSync(this.handle.fd, bytes, done, bytes.length - done, position + done)
     } catch (error) {
       throw translate(this.path, 'write', error)

@@ -172,7 +172,7 @@ export function isValidAggregateType(key: Buffer): boolean {
 /** Returns the aggregates that the tags of a `TaggedEvent` or an `AddTagsRequest` can identify. Tags with invalid UTF-8 identify none. */
 export function taggedAggregateKeys(tagged: Buffer): AggregateKey[] {
   const keys: AggregateKey[] = []
-  for (const tags = new MapEntries(tagged, TaggedTag.tag); tags.next(); ) {
+  for (const tags = new MapEntries(tagged, TaggedTag.tag); tags.next();) {
     const type = tagged.subarray(tags.keyStart, tags.keyEnd)
     const id = tagged.subarray(tags.valueStart, tags.valueEnd)
     if (isValidAggregateType(type) && isUtf8(id)) keys.push({ type, id })

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import { createServer } from 'node:http2'
+import { createServer, type ServerHttp2Stream } from 'node:http2'
 import type { AddressInfo } from 'node:net'
 import t from 'tap'
 import { Connection, STREAM_WINDOW_BYTES } from '../../bench/grpc/connection.js'
@@ -25,7 +25,7 @@ t.test('messages do not depend on how the response is split', async t => {
 
 t.test("the client obeys another implementation's small windows and stream limit", async t => {
   const server = createServer({ settings: { maxConcurrentStreams: 2, initialWindowSize: 1000 } })
-  server.on('stream', stream => {
+  server.on('stream', (stream: ServerHttp2Stream) => {
     stream.respond({ ':status': 200 }, { waitForTrailers: true })
     stream.on('wantTrailers', () => stream.sendTrailers({ 'grpc-status': '0' })).pipe(stream)
   })

@@ -10,7 +10,6 @@ import {
   truncateSync,
   writeFileSync
 } from 'node:fs'
-import module from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
@@ -18,7 +17,6 @@ import { repository } from '../support/repository.js'
 import { ServerProcess } from '../support/server-process.js'
 import { shippedServer } from '../support/shipped-server.js'
 
-const skip = !('flushCompileCache' in module) && 'needs Node.js 22'
 const checkout = mkdtempSync(join(tmpdir(), 'myelin-cache-'))
 t.teardown(() => rmSync(checkout, { recursive: true }))
 shippedServer()
@@ -38,7 +36,7 @@ async function startsFromCache(directory = ''): Promise<boolean> {
   return /plugins\/add-ons\/dashboard\/index\.js was accepted/.test(server.output)
 }
 
-t.test('a private cache survives kill -9, and is ignored if it is damaged', { skip }, async t => {
+t.test('a private cache survives kill -9, and is ignored if it is damaged', async t => {
   t.notOk(await startsFromCache())
   t.equal(statSync(cache).mode & 0o777, 0o700)
   t.ok(await startsFromCache())
@@ -47,19 +45,19 @@ t.test('a private cache survives kill -9, and is ignored if it is damaged', { sk
   t.notOk(await startsFromCache())
 })
 
-t.test('a server starts if it cannot create the cache', { skip }, async t => {
+t.test('a server starts if it cannot create the cache', async t => {
   writeFileSync(cache, '')
   t.notOk(await startsFromCache())
 })
 
-t.test('NODE_COMPILE_CACHE moves the cache', { skip }, async t => {
+t.test('NODE_COMPILE_CACHE moves the cache', async t => {
   await startsFromCache(join(checkout, 'moved'))
   t.same([readdirSync(cache).length, readdirSync(join(checkout, 'moved')).length], [0, 1])
 })
 
 t.test(
   "root leaves no cache in another user's package",
-  { skip: skip || (process.geteuid?.() !== 0 && 'needs root') },
+  { skip: process.geteuid?.() !== 0 && 'needs root' },
   async t => {
     chownSync(join(checkout, 'dist/bundle/src/main.js'), 1001, 1001)
     await startsFromCache()

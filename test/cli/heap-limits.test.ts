@@ -74,11 +74,7 @@ t.test(
       `${execFileSync(process.execPath, options, { env: {} })}`
     )
     t.ok(megabytes > 200, `${megabytes} MiB were returned`)
-    t.same(
-      flags,
-      ['--optimize-for-size', '--no-optimize-for-size', '--max-semi-space-size=0'],
-      'V8 favours size only once'
-    )
+    t.same(flags, ['--optimize-for-size', '--no-optimize-for-size'], 'V8 favours size only once')
     t.same(after, before, 'later workers are not affected')
   }
 )

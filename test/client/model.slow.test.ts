@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import { runInNewContext } from 'node:vm'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t, { type Test } from 'tap'
 import * as yup from 'yup'
 import { z } from 'zod'

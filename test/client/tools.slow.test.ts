@@ -32,7 +32,7 @@ t.test('myelin-client works with the tools of an application', async t => {
   await buildOnce({ directory: tools, sources, build: installTools })
   const bare = await createPackedProject({ packages: ['myelin-client'] })
   const full = await createPackedProject({
-    libraries: ['zod', '@opentelemetry/api', '@opentelemetry/sdk-trace-node']
+    libraries: ['zod', '@opentelemetry/api', '@opentelemetry/sdk-trace']
   })
   for (const project of [bare, full]) t.teardown(() => rmSync(project, { recursive: true }))
   cpSync(sources, full, { recursive: true })

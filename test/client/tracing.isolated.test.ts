@@ -1,10 +1,12 @@
 import { context, propagation, SpanKind, SpanStatusCode, trace } from '@opentelemetry/api'
+import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks'
+import { CompositePropagator, W3CBaggagePropagator, W3CTraceContextPropagator } from '@opentelemetry/core'
 import {
   InMemorySpanExporter,
-  NodeTracerProvider,
   type ReadableSpan,
-  SimpleSpanProcessor
-} from '@opentelemetry/sdk-trace-node'
+  SimpleSpanProcessor,
+  TracerProvider
+} from '@opentelemetry/sdk-trace'
 import Fastify from 'fastify'
 import t from 'tap'
 import { z } from 'zod'
@@ -25,7 +27,11 @@ t.teardown(() => client.close())
 const { commands, queries, events } = client
 
 const exporter = new InMemorySpanExporter()
-new NodeTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] }).register()
+context.setGlobalContextManager(new AsyncLocalStorageContextManager())
+propagation.setGlobalPropagator(
+  new CompositePropagator({ propagators: [new W3CTraceContextPropagator(), new W3CBaggagePropagator()] })
+)
+trace.setGlobalTracerProvider(new TracerProvider({ spanProcessors: [new SimpleSpanProcessor({ exporter })] }))
 const inSpan = <Result>(name: string, task: () => Promise<Result>) =>
   trace.getTracer('test').startActiveSpan(name, span => task().finally(() => span.end()))
 const eventNamed = (type: string) =>

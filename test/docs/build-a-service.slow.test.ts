@@ -1,18 +1,18 @@
-import { rmSync, symlinkSync, unlinkSync } from 'node:fs'
+import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { missingProgram } from '../support/client-checks.js'
 import { ClientProgram } from '../support/client-program.js'
 import { freePorts } from '../support/free-ports.js'
 import { createPackedProject } from '../support/packed-project.js'
-import { repository } from '../support/repository.js'
 import { ServerProcess } from '../support/server-process.js'
 import { until } from '../support/until.js'
 import { Walkthrough } from '../support/walkthrough.js'
 
-const TRACING = ['api', 'sdk-trace-node', 'instrumentation-http'].map(name => `@opentelemetry/${name}`)
-const isOldNode = Number.parseInt(process.versions.node, 10) < 24
-const skip = missingProgram('curl') ?? (isOldNode && 'the tutorial needs Node.js 24')
+const TRACING = ['api', 'sdk-trace', 'context-async-hooks', 'core', 'instrumentation-http'].map(
+  name => `@opentelemetry/${name}`
+)
+const skip = missingProgram('curl') ?? false
 
 /** Returns the names of the printed spans that share the trace of the first POST request. */
 function spansOfRequest(output: string): string[] {
@@ -29,10 +29,6 @@ t.test('"Build a service" works as shown', { skip, timeout: 300_000 }, async t =
     'axoniq.axonserver.standalone-dcb': 'true'
   }
   const directory = await createPackedProject({ libraries: ['zod', ...TRACING] })
-  // The repository's own declarations are those of Node.js 20, which lacks SQLite.
-  const types = join(directory, 'node_modules/@types/node')
-  unlinkSync(types)
-  symlinkSync(join(repository, 'node_modules/types-node-24'), types)
   let server = await ServerProcess.start({ properties })
   let service: ClientProgram | undefined
   t.teardown(async () => {

@@ -4,9 +4,7 @@ import { createPackedProject } from '../support/packed-project.js'
 import { ServerProcess } from '../support/server-process.js'
 import { Walkthrough } from '../support/walkthrough.js'
 
-const skip = Number.parseInt(process.versions.node, 10) < 24 && 'the guide needs Node.js 24'
-
-t.test('the programs in run-a-process.md work as shown', { skip }, async t => {
+t.test('the programs in run-a-process.md work as shown', async t => {
   const directory = await createPackedProject({ packages: ['myelin-client'], libraries: ['zod'] })
   t.teardown(() => rmSync(directory, { recursive: true }))
   const server = await ServerProcess.start({

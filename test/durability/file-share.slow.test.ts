@@ -27,7 +27,7 @@ t.test(
       const text = readFileSync(join(server.directory, 'log/lock'), 'utf8')
       return Number(/"renewals":"(\d+)"/.exec(text)?.[1])
     }
-    for (const endMs = Date.now() + 30_000; renewals() < 2; ) {
+    for (const endMs = Date.now() + 30_000; renewals() < 2;) {
       if (Date.now() > endMs) throw new Error('the lock was not renewed')
       await new Promise(resolve => setTimeout(resolve, 50))
     }

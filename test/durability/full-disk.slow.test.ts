@@ -28,7 +28,7 @@ t.test(
     // A checkpoint may free some space in the meantime, in which case the disk is filled again.
     let stored = 0
     let status = 'UP'
-    for (const endMs = Date.now() + 20_000; status !== 'WARN' && Date.now() < endMs; ) {
+    for (const endMs = Date.now() + 20_000; status !== 'WARN' && Date.now() < endMs;) {
       const filled = await fillDisk(client, stored)
       t.match(filled.refusal, /AXONIQ-9100.*(full|free)/s, 'the error says what is wrong')
       t.notMatch(filled.refusal, /outcome unknown/, 'the error does not leave the outcome in doubt')

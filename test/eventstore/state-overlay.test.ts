@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { StateOverlay } from '../../src/eventstore/core/state/state-overlay.js'
 import { MemoryKeyValueStore } from '../../src/storage/index.js'

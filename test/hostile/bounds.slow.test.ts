@@ -251,7 +251,7 @@ t.test('once the queue of an unresponsive handler is full, further commands are 
   t.ok(siege.residentBytes - before < 512 * mebibyte, 'memory stays bounded')
 
   stream.cancel()
-  for (const endMs = Date.now() + 30_000; responseCount() < commandCount && Date.now() < endMs; )
+  for (const endMs = Date.now() + 30_000; responseCount() < commandCount && Date.now() < endMs;)
     await pause(50)
   t.equal(
     responses.get('AXONIQ-4001'),
@@ -274,7 +274,7 @@ t.test('a subscriber that does not read is disconnected', async t => {
   const before = siege.residentBytes
   const flood = await floodSubscriber(siege.server)
   let growthBytes = 0
-  for (const endMs = Date.now() + 60_000; !flood.isCutOff() && Date.now() < endMs; ) {
+  for (const endMs = Date.now() + 60_000; !flood.isCutOff() && Date.now() < endMs;) {
     growthBytes = Math.max(growthBytes, siege.residentBytes - before)
     await pause(50)
   }

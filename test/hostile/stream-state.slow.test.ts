@@ -29,7 +29,7 @@ t.test('a stream can register at most 10,000 commands', async t => {
   for (let number = 0; number < 10_020; number++)
     send({ $case: 'subscribe', value: subscription(`command-${number}`, 'greedy') }, `${number}`)
   send({ $case: 'subscribe', value: subscription('command-0', 'greedy') }, 'again')
-  for (const endMs = Date.now() + 30_000; !acks.has('again') && Date.now() < endMs; ) await pause(20)
+  for (const endMs = Date.now() + 30_000; !acks.has('again') && Date.now() < endMs;) await pause(20)
   const refused = [...acks].filter(([, isSuccess]) => !isSuccess).map(([instructionId]) => instructionId)
   const beyond = Array.from({ length: 20 }, (_, number) => `${10_000 + number}`)
   t.equal(acks.size, 10_021, 'every registration gets a response')
@@ -93,7 +93,7 @@ async function receives(client: BytesClient, blacklist: GetEventsRequest['blackl
     encodeMessage(GetEventsRequest, { ...request, numberOfPermits: 0, blacklist: blacklist.slice(0, -1) })
   )
   call.write(encodeMessage(GetEventsRequest, { ...request, blacklist: blacklist.slice(-1) }))
-  for (const endMs = Date.now() + 500; !isReceived && Date.now() < endMs; ) await pause(10)
+  for (const endMs = Date.now() + 500; !isReceived && Date.now() < endMs;) await pause(10)
   call.cancel()
   return isReceived
 }

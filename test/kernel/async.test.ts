@@ -22,16 +22,6 @@ import {
 const failure = new Error('the task failed')
 const abortReason = new Error('aborted by the test')
 
-function deferred<T = void>() {
-  let resolve: (value: T) => void = () => {}
-  let reject: (error: Error) => void = () => {}
-  const promise = new Promise<T>((onValue, onError) => {
-    resolve = onValue
-    reject = onError
-  })
-  return { promise, resolve, reject }
-}
-
 /** Whether the promise is still pending after all microtasks have run. */
 function isPending(promise: Promise<unknown>): Promise<boolean> {
   return Promise.race([Promise.allSettled([promise]).then(() => false), tick(true)])
@@ -103,7 +93,7 @@ t.test('withTimeout', async t => {
 
   t.test('times out, and a later error is not an unhandled rejection', async t => {
     const clock = new ManualClock()
-    const work = deferred()
+    const work = Promise.withResolvers<void>()
     const result = withTimeout({ clock, timeoutMs: 100 }, () => work.promise)
     clock.advance(99)
     t.equal(await isPending(result), true)
@@ -117,7 +107,7 @@ t.test('withTimeout', async t => {
     const clock = new ManualClock()
     const controller = new AbortController()
     const cancel = { signal: controller.signal, graceMs: 30 }
-    const result = withTimeout({ clock, timeoutMs: 100, cancel }, () => deferred().promise)
+    const result = withTimeout({ clock, timeoutMs: 100, cancel }, () => Promise.withResolvers<void>().promise)
     clock.advance(90)
     controller.abort()
     clock.advance(29)
@@ -162,10 +152,10 @@ t.test('Mutex', async t => {
 
   t.test('idle waits for earlier tasks, but not for later ones', async t => {
     const mutex = new Mutex()
-    const earlier = deferred()
+    const earlier = Promise.withResolvers<void>()
     void mutex.run(() => earlier.promise)
     const idle = mutex.idle()
-    void mutex.run(() => deferred().promise)
+    void mutex.run(() => Promise.withResolvers<void>().promise)
     t.equal(await isPending(idle), true)
     earlier.resolve()
     t.equal(await isPending(idle), false)
@@ -176,7 +166,7 @@ t.test('Mutex', async t => {
 t.test('Semaphore', async t => {
   t.test('runs as many tasks as it has permits, and the others in order', async t => {
     const semaphore = new Semaphore(2)
-    const tasks = Array.from({ length: 4 }, () => deferred<number>())
+    const tasks = Array.from({ length: 4 }, () => Promise.withResolvers<number>())
     const started: number[] = []
     const results = tasks.map((task, i) =>
       semaphore.run(() => {
@@ -233,14 +223,14 @@ t.test('Semaphore', async t => {
 
   t.test('with infinite permits, no task waits', async t => {
     const semaphore = new Semaphore(Number.POSITIVE_INFINITY)
-    for (let i = 0; i < 100; i++) void semaphore.run(() => deferred().promise)
+    for (let i = 0; i < 100; i++) void semaphore.run(() => Promise.withResolvers<void>().promise)
     t.equal(semaphore.waiting, 0)
   })
 })
 
 t.test('KeyedQueue', async t => {
   t.test('a key that hangs blocks no other, and its requests share one more run', async t => {
-    const slow = deferred()
+    const slow = Promise.withResolvers<void>()
     const runs: string[] = []
     const queue = new KeyedQueue(2, async key => {
       runs.push(key)
@@ -255,7 +245,7 @@ t.test('KeyedQueue', async t => {
   })
 
   t.test('no more keys run at once than allowed', async t => {
-    const work = deferred()
+    const work = Promise.withResolvers<void>()
     let started = 0
     const queue = new KeyedQueue(3, async () => {
       started++
@@ -304,7 +294,7 @@ t.test('SingleFlight', async t => {
 
 t.test('batched', async t => {
   t.test('items that arrive during a batch form the next one, and do not share its error', async t => {
-    const first = deferred()
+    const first = Promise.withResolvers<void>()
     const batches: (readonly number[])[] = []
     const submit = batched<number>(new Mutex(), async items => {
       if (batches.push(items) === 1) await first.promise
@@ -325,7 +315,7 @@ t.test('batched', async t => {
 
 t.test('coalesced', async t => {
   t.test('callers share the next run, never one that has already started', async t => {
-    const first = deferred<number>()
+    const first = Promise.withResolvers<number>()
     let runs = 0
     const call = coalesced(new ManualClock(), () => (++runs === 1 ? first.promise : runs))
     const early = [call(), call()]
@@ -336,7 +326,7 @@ t.test('coalesced', async t => {
   })
 
   t.test('with isSerial, a run waits for the previous one, even if that fails', async t => {
-    const first = deferred<number>()
+    const first = Promise.withResolvers<number>()
     let runs = 0
     const call = coalesced(new ManualClock(), () => (++runs === 1 ? first.promise : runs), { isSerial: true })
     const early = call()
@@ -410,7 +400,7 @@ t.test('DelayedTask', async t => {
 t.test('BackgroundTask', async t => {
   function setUp(stepCount: number) {
     const clock = new ManualClock()
-    const steps = Array.from({ length: stepCount }, () => deferred())
+    const steps = Array.from({ length: stepCount }, () => Promise.withResolvers<void>())
     const backlog = [...steps]
     const errors: unknown[] = []
     const task = new BackgroundTask({
@@ -429,7 +419,7 @@ t.test('BackgroundTask', async t => {
     for (const step of steps) step.resolve()
     await tick()
     t.strictSame([backlog.length, task.isRunning], [0, false])
-    backlog.push(deferred())
+    backlog.push(Promise.withResolvers<void>())
     task.wake()
     t.equal(task.isRunning, true)
   })

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { ManualClock } from '../../src/kernel/index.js'
 import { beginFrame, callNode, FrameKind, NodeCallError, parseFrameHeader } from '../../src/peers/index.js'

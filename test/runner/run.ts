@@ -39,7 +39,7 @@ const LINGER_MS_MAX = 10_000
 /** A module is never unloaded, so a process keeps whatever its files hold at their top level, and slow files hold much. */
 const SLOW_FILES_PER_PROCESS_MAX = 16
 const REPEATED_CHARACTERS = 500
-/** Saves about a fifth of each server's startup time, on Node 22 and later. Cached code would make the coverage imprecise. */
+/** Saves about a fifth of each server's startup time. Cached code would make the coverage imprecise. */
 const COMPILE_CACHE = process.env.NODE_V8_COVERAGE
   ? {}
   : { NODE_COMPILE_CACHE: join(repository, 'dist', 'compile-cache') }
@@ -132,7 +132,7 @@ function startProcess(file: string): TestProcess {
   const testProcess = new TestProcess({
     ...COMPILE_CACHE,
     ...process.env,
-    // Node 20 spends 0.15 s on these at every start. Only slow tests need them, to install packages.
+    // Node.js takes time to load these. Only slow tests need them, to install packages.
     ...(!isSlow(file) && { NODE_EXTRA_CA_CERTS: undefined }),
     TAP_TIMEOUT: String(timeoutSeconds(file)),
     MYELIN_TEST_IS_BUNDLED: '1'

@@ -164,7 +164,7 @@ t.test('a cursor reads each block once, even if its context has only a small sha
     for (let i = 0; i < 1500; i++) model.append(segments, [1000])
     await checkpoint(segments)
     const reads = countOperations(disk, 'read')
-    for (const cursor = segments.cursor(0); (await cursor.next(10, MIB)).events.length > 0; )
+    for (const cursor = segments.cursor(0); (await cursor.next(10, MIB)).events.length > 0;)
       await setImmediate()
     await segments.close()
     return reads.count

@@ -1,5 +1,5 @@
 import { type ChildProcess, spawn } from 'node:child_process'
-import { mkdtempSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { killOnExit } from './process-guard.js'
@@ -19,9 +19,7 @@ export interface ServerProcessOptions {
   /** Whether to start without arguments, so that only files and the environment configure the server. */
   readonly withoutArguments?: boolean
   readonly startDeadlineMs?: number
-  /** The Node.js executable to use, by default the one that runs the test. */
-  readonly node?: string
-  /** The package of the storage engine that the server must choose. Default: `MYELIN_TEST_ENGINE`, or else any. */
+  /** The package of the storage engine that the server must choose. Default: `MYELIN_TEST_ENGINE` for a new store, or else any. */
   readonly engine?: string
   /** The path of another checkout to run, which must already be bundled. */
   readonly checkout?: string
@@ -69,11 +67,14 @@ export class ServerProcess {
   }
 
   static async start(options: ServerProcessOptions = {}): Promise<ServerProcess> {
+    // An existing store keeps the engine that wrote it.
+    const hasStore =
+      options.directory !== undefined && existsSync(join(options.directory, 'data/state/store.json'))
     const server = ServerProcess.launch(options)
     await server.waitFor(/Started AxonServer/, options.startDeadlineMs ?? 60_000)
     server.grpcPort = Number(/Gateway started on port: (\d+)/.exec(server.output)?.[1])
     server.httpPort = Number(/started on port\(s\): (\d+)/.exec(server.output)?.[1])
-    const expected = options.engine ?? process.env.MYELIN_TEST_ENGINE
+    const expected = options.engine ?? (hasStore ? undefined : process.env.MYELIN_TEST_ENGINE)
     // The line is missing if the test has configured the log.
     const engine = /state store opened engine="(\S+)/.exec(server.output)?.[1]
     if (expected !== undefined && engine !== undefined && engine !== expected) {
@@ -102,7 +103,7 @@ export class ServerProcess {
         ? []
         : Object.entries(properties).map(([name, value]) => `--${name}=${value}`))
     ]
-    const [file, ...args] = [...(options.prefix ?? []), options.node ?? process.execPath, ...program]
+    const [file, ...args] = [...(options.prefix ?? []), process.execPath, ...program]
     const child = spawn(file!, args, {
       cwd: directory,
       env: { ...inheritedEnvironment, ...options.env },

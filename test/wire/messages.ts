@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { Command, CommandResponse } from '../../src/wire/generated/command.js'
 import type {
   MetaDataValue,

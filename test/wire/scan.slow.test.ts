@@ -1,5 +1,5 @@
 import assert from 'node:assert'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { validateClassicEvent } from '../../src/eventstore/core/append/append-limits.js'
 import { readCommand, readQuery } from '../../src/messaging/handlers/message-checks.js'

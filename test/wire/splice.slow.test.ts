@@ -1,5 +1,5 @@
 import assert from 'node:assert'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { CommandProviderInbound } from '../../src/wire/generated/command.js'
 import { Event, EventWithToken } from '../../src/wire/generated/event.js'

@@ -1,7 +1,7 @@
 import { isUtf8 } from 'node:buffer'
 import { fileURLToPath } from 'node:url'
 import { loadSync, type MessageTypeDefinition } from '@grpc/proto-loader'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { Command, CommandResponse } from '../../src/wire/generated/command.js'
 import { Event as DcbEvent } from '../../src/wire/generated/dcb.js'

@@ -135,7 +135,7 @@ export class BackupCatalog {
       } else if (paths.length <= entriesMax)
         paths.push(...names.slice(0, entriesMax).map(name => childOf(folder, name)))
     }
-    for (let visited = 0; visited < Math.min(paths.length, entriesMax); ) {
+    for (let visited = 0; visited < Math.min(paths.length, entriesMax);) {
       const batch = paths.slice(visited, visited + (repository.isRemote ? REMOTE_VISITS_MAX : 1))
       visited += batch.length
       await Promise.all(batch.map(visit))

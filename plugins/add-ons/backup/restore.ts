@@ -6,7 +6,6 @@ import {
   toSingleNodePosition
 } from '../../../src/cluster/index.js'
 import { type GroupCheckpoint, renameCheckpoint, StateImport } from '../../../src/eventstore/index.js'
-import { groupBy } from '../../../src/kernel/index.js'
 import {
   type FileSystem,
   type KeyValueStore,
@@ -157,5 +156,5 @@ async function findEventFiles(
   for (const context of await fs.list(events))
     for (const name of await fs.list(join(events, context)))
       if (parseSegmentFileName(name, suffix + ending) !== undefined) paths.push(join(events, context, name))
-  return groupBy(paths, dirname)
+  return Map.groupBy(paths, dirname)
 }

@@ -154,7 +154,7 @@ export async function* byToken(
   from: number,
   to: number
 ): AsyncGenerator<readonly Buffer[]> {
-  for (let token = from; token <= to; ) {
+  for (let token = from; token <= to;) {
     const events = await readRun(store, token, to - token + 1)
     if (events.length === 0) return
     yield events

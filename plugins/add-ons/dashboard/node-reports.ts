@@ -1,14 +1,7 @@
 import { Type } from '../../../src/api/index.js'
 import type { Administration, Cluster } from '../../../src/cluster/index.js'
 import type { EventStore } from '../../../src/eventstore/index.js'
-import {
-  type Clock,
-  coalesced,
-  groupBy,
-  type HealthCheck,
-  TIMED_OUT,
-  withTimeout
-} from '../../../src/kernel/index.js'
+import { type Clock, coalesced, type HealthCheck, TIMED_OUT, withTimeout } from '../../../src/kernel/index.js'
 import {
   defineRpc,
   type NodeCalls,
@@ -121,7 +114,7 @@ export class NodeReports implements HttpRoutes, NodeService {
 function volumesOf({ threshold, ...details }: Details): Pick<NodeReport, 'volumes' | 'volumeError'> {
   if (typeof details.error === 'string') return { volumes: [], volumeError: details.error }
   const stores = Object.entries(details as Record<string, Space>)
-  const volumes = [...groupBy(stores, ([, { path }]) => path).values()].map((same): Volume => {
+  const volumes = [...Map.groupBy(stores, ([, { path }]) => path).values()].map((same): Volume => {
     const [, { path, free, total }] = same[0]!
     const holds = CONTENTS.filter(([pattern]) => same.some(([name]) => pattern.test(name))).map(
       ([, text]) => text

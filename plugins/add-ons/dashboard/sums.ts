@@ -1,4 +1,3 @@
-import { groupBy } from '../../../src/kernel/index.js'
 import type { ConnectionStats, FailedMessages, Handler } from './state.js'
 
 /** Sums the rows that have the same application, context and node. */
@@ -45,6 +44,6 @@ export function sumFailures(rows: readonly FailedMessages[]): FailedMessages[] {
 
 /** Merges rows with the same key. The result is sorted by key, so that rows do not move between refreshes. */
 function combine<T>(rows: readonly T[], keyOf: (row: T) => string, add: (one: T, other: T) => T): T[] {
-  const groups = groupBy(rows, keyOf)
+  const groups = Map.groupBy(rows, keyOf)
   return [...groups.keys()].sort().map(key => groups.get(key)!.reduce(add))
 }

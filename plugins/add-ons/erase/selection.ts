@@ -107,7 +107,7 @@ export class Scanner {
   async selectMatching(conditions: string, adjust = (match: Match) => match): Promise<Selection> {
     const selection = new Selection()
     const head = await this.client.events.head()
-    for (let from = this.resumeToken ?? this.firstToken; from < head; ) {
+    for (let from = this.resumeToken ?? this.firstToken; from < head;) {
       const { matches, end } = await this.#search(from, head, conditions)
       for (const match of matches) selection.add(adjust(match))
       from = end
@@ -143,7 +143,7 @@ export class Scanner {
     const adjust = (match: Match) =>
       match.aggregateIdentifier === id ? match : { ...match, transformable: false }
     if (missing === undefined) return this.selectMatching(conditions, adjust)
-    for (let from = this.firstToken; missing.size > 0; ) {
+    for (let from = this.firstToken; missing.size > 0;) {
       const [instant] = missing.values()
       const [at] = await responsesOf(this.client.call(GetTokenAt, [{ instant: instant! }]))
       from = Math.max(from, at!.token)

@@ -45,7 +45,7 @@ export async function describeDivergence(source: EventLog, target: EventLog, tok
   const differs = async (at: number) =>
     (await findForeignEvent(source, target, { from: at, to: at + 1 })) !== undefined
   let first = token
-  for (let low = Math.max(inSource.from, inTarget.from); low < first; ) {
+  for (let low = Math.max(inSource.from, inTarget.from); low < first;) {
     const middle = Math.floor((low + first) / 2)
     if (await differs(middle)) first = middle
     else low = middle + 1

@@ -50,7 +50,7 @@ async function spool(name: string, stream: Readable): Promise<Input> {
   async function* chunks() {
     const decipher = createDecipheriv(CIPHER, key, iv)
     const buffer = Buffer.allocUnsafe(CHUNK_BYTES)
-    for (let position = 0; ; ) {
+    for (let position = 0; ;) {
       const { bytesRead } = await promisify(read)(descriptor, buffer, 0, CHUNK_BYTES, position)
       if (bytesRead === 0) return
       position += bytesRead

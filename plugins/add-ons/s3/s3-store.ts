@@ -1,4 +1,4 @@
-import { addAbortListener, once, setMaxListeners } from 'node:events'
+import { once } from 'node:events'
 import { MessageChannel, Worker } from 'node:worker_threads'
 import type { ObjectEntry, ObjectStore } from '../../../src/storage/index.js'
 import type { S3Limits, S3Requests } from './s3-requests.js'
@@ -59,24 +59,18 @@ export class S3Store implements ObjectStore {
     this.#thread ??= this.#spawn()
     const { worker, failed } = this.#thread
     const { port1, port2 } = new MessageChannel()
-    // On Node.js 20, `AbortSignal.any` would leak memory for as long as `signal` lives.
-    const ended = new AbortController()
-    setMaxListeners(0, signal, failed)
-    const listeners = [signal, failed].map(source =>
-      addAbortListener(source, () => ended.abort(source.reason))
-    )
+    const ended = AbortSignal.any([signal, failed])
     clearTimeout(this.#idleTimer)
     this.#calls++
     try {
       worker.postMessage({ method, request, port: port2 } satisfies WorkerCall, [port2])
-      const [reply] = (await once(port1, 'message', { signal: ended.signal })) as [WorkerReply]
+      const [reply] = (await once(port1, 'message', { signal: ended })) as [WorkerReply]
       if ('error' in reply) throw new Error(reply.error)
       return reply.result as never
     } catch (error) {
-      throw ended.signal.reason ?? error
+      throw ended.reason ?? error
     } finally {
       port1.close()
-      for (const listener of listeners) listener[Symbol.dispose]()
       if (--this.#calls === 0) this.#idleTimer = setTimeout(() => this.#endWorker(), IDLE_MS).unref()
     }
   }

@@ -77,7 +77,7 @@ export class PooledEventSelector implements EventSelector, MetricsSource {
   }
 
   async select(request: SelectionRequest, read: () => Promise<EventRun>): Promise<SelectedRun> {
-    for (let attempt = FIRST_ATTEMPT; ; ) {
+    for (let attempt = FIRST_ATTEMPT; ;) {
       const outcome = await this.#try(request, read, attempt)
       if ('results' in outcome) return outcome
       attempt = outcome

@@ -68,7 +68,7 @@ async function* byToken(
 }
 
 async function* ofAggregate(store: ContextStore, aggregateId: string): SearchSource {
-  for (let next = await store.feature(aggregateFeature).firstRemainingSequence(aggregateId); ; ) {
+  for (let next = await store.feature(aggregateFeature).firstRemainingSequence(aggregateId); ;) {
     const seenToken = store.lastToken()
     const request = { aggregateId, initialSequence: next, maxSequence: 0 }
     for await (const events of store.feature(aggregateFeature).events(request)) {
@@ -81,7 +81,7 @@ async function* ofAggregate(store: ContextStore, aggregateId: string): SearchSou
 }
 
 async function* ofTaggedAggregate(store: ContextStore, aggregateId: string): SearchSource {
-  for (let next = 0; ; ) {
+  for (let next = 0; ;) {
     const seenToken = store.lastToken()
     for await (const found of store.feature(aggregateFeature).eventsWithTokens(aggregateId, next)) {
       const events = found.map(({ event }) => event)

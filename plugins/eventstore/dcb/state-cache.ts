@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import { LRUCache } from 'lru-cache'
 import { type ContextStore, dcbFeature } from '../../../src/eventstore/index.js'
-import { type Clock, getOrCreate, type Timer } from '../../../src/kernel/index.js'
+import type { Clock, Timer } from '../../../src/kernel/index.js'
 import type { Interception } from '../../../src/wire/index.js'
 
 /** A client's fold of the matching events below `marker`. */
@@ -60,7 +60,7 @@ export class StateCache {
     const generation = this.#validated(store)
     if (generation?.id !== generationId) return
     const create = (): Snapshots => new LRUCache({ maxSize: Math.max(1, this.bytesMax) })
-    const snapshots = getOrCreate(generation.byCaller, caller, create)
+    const snapshots = generation.byCaller.getOrInsertComputed(caller, create)
     if (marker < (snapshots.peek(key)?.marker ?? 0)) return
     // A slice would retain the buffer that it was received in.
     const copy = Buffer.alloc(data.length, data)

@@ -103,7 +103,7 @@ export function transformationService(eventStore: EventStore, options: Transform
         options,
         async function* (_, call) {
           const transformations = calls(call)
-          for (let page = await transformations.list(); page.length > 0; ) {
+          for (let page = await transformations.list(); page.length > 0;) {
             const { number } = page.at(-1)!
             yield page.splice(0).map(each =>
               encodeMessage(Transformation, {

@@ -7,7 +7,7 @@ import {
   NodeName,
   Type
 } from '../../../src/api/index.js'
-import { formatList, groupBy } from '../../../src/kernel/index.js'
+import { formatList } from '../../../src/kernel/index.js'
 import type { ClientListEntry, Messaging } from '../../../src/messaging/index.js'
 import {
   type CallRights,
@@ -146,7 +146,7 @@ function clientJson({ clientId, componentName, context, node, tags }: Client) {
 }
 
 function groupByComponent(clients: readonly Client[]) {
-  return [...groupBy(clients, ({ componentName }) => componentName)]
+  return [...Map.groupBy(clients, ({ componentName }) => componentName)]
     .map(([name, instances]) => ({
       name,
       instances: instances.length,

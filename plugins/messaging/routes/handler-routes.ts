@@ -1,5 +1,5 @@
 import { ClientId, ComponentName, ContextName, NodeName, Type } from '../../../src/api/index.js'
-import { groupBy, type Scheduler } from '../../../src/kernel/index.js'
+import type { Scheduler } from '../../../src/kernel/index.js'
 import type { ActivityRows, MessageKind, Messaging } from '../../../src/messaging/index.js'
 import {
   type CallRights,
@@ -224,7 +224,10 @@ async function countHandled(activity: Messaging['activity'], kind: MessageKind, 
     kind === 'command' ? activity.list('commandHandlers') : activity.list('queryHandlers'),
     activity.list(kind === 'command' ? 'handledCommands' : 'handledQueries')
   ])
-  const shares = groupBy(handled.rows, ({ context, name, clientId }) => `${context}\n${name}\n${clientId}`)
+  const shares = Map.groupBy(
+    handled.rows,
+    ({ context, name, clientId }) => `${context}\n${name}\n${clientId}`
+  )
   const rows = [...handlers.rows].filter(createScopeFilter({ rights })).flatMap(handler => {
     const { clientId, context, componentName } = handler
     const names = 'commands' in handler ? handler.commands : handler.queries.map(({ name }) => name)
@@ -241,7 +244,7 @@ const QUERIES_PER_TASK = 2000
 
 async function groupByQuery(handlers: readonly ActivityRows['queryHandlers'][], scheduler: Scheduler) {
   const byName = await scheduler.call(() =>
-    groupBy(
+    Map.groupBy(
       handlers.flatMap(handler => handler.queries.map(query => ({ handler, query }))),
       ({ query }) => query.name
     )
@@ -251,10 +254,12 @@ async function groupByQuery(handlers: readonly ActivityRows['queryHandlers'][], 
     return {
       query: name,
       resultNames: [...new Set(rows.flatMap(({ query }) => query.resultNames))].sort(),
-      components: [...groupBy(rows, ({ handler }) => handler.componentName)].map(([component, streams]) => ({
-        component,
-        clients: streams.map(({ handler }) => `${handler.streamId}.${handler.context}`)
-      }))
+      components: [...Map.groupBy(rows, ({ handler }) => handler.componentName)].map(
+        ([component, streams]) => ({
+          component,
+          clients: streams.map(({ handler }) => `${handler.streamId}.${handler.context}`)
+        })
+      )
     }
   }
   const names = await scheduler.call(() => [...byName.keys()].sort())

@@ -1,5 +1,5 @@
 import { isIPv4, type Socket } from 'node:net'
-import { groupBy, type Logger, yieldToEventLoop } from '../../../src/kernel/index.js'
+import { type Logger, yieldToEventLoop } from '../../../src/kernel/index.js'
 import {
   encodeMemberNotFound,
   encodeWelcome,
@@ -185,7 +185,7 @@ export class PeerListener implements ConnectionOwner {
 
   /** Returns the pending connections of the address that has the most. Evicting from these keeps a flood from affecting other callers. */
   #busiestAddress(): InboundConnection[] {
-    const byHost = [...groupBy(this.#pending, ({ host }) => host).values()]
+    const byHost = [...Map.groupBy(this.#pending, ({ host }) => host).values()]
     return byHost.reduce((busiest, others) => (others.length > busiest.length ? others : busiest))
   }
 

@@ -1,5 +1,4 @@
 import type { GroupMessage, PeerStream, Transport, TransportReceiver } from '../../../src/consensus/index.js'
-import { getOrCreate } from '../../../src/kernel/index.js'
 import type { OutboundOptions } from '../sockets/reconnecting-connection.js'
 import { RaftPeer } from './raft-peer.js'
 import { TransferOpener } from './transfer-stream.js'
@@ -70,7 +69,7 @@ export class PeerTransport implements Transport {
   }
 
   openStream(node: string, header: Buffer): PeerStream {
-    const opener = getOrCreate(this.#openers, node, () => new TransferOpener(this.#outbound(node)))
+    const opener = this.#openers.getOrInsertComputed(node, () => new TransferOpener(this.#outbound(node)))
     return opener.open(header)
   }
 

@@ -57,7 +57,7 @@ export class FrameSocket {
     private readonly socket: Socket,
     private readonly events: FrameSocketEvents
   ) {
-    socket.on('data', bytes => this.#onBytes(bytes))
+    socket.on('data', (bytes: Buffer) => this.#onBytes(bytes))
     socket.on('drain', () => this.#onDrain())
     socket.on('error', error => {
       this.#error ??= error

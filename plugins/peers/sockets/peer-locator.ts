@@ -1,5 +1,5 @@
 import { isIP } from 'node:net'
-import { formatAddress, getOrCreate, isSameHost, type Logger } from '../../../src/kernel/index.js'
+import { formatAddress, isSameHost, type Logger } from '../../../src/kernel/index.js'
 import type { Hello, PeerAddress } from '../../../src/peers/index.js'
 import type { ConnectionObserver, DisconnectKind, PeerConnection, TargetAddress } from './peer-connection.js'
 
@@ -108,7 +108,7 @@ export class PeerLocator implements ConnectionObserver {
     const { target: node, address, dialled, incarnation, foundInstead } = connection
     if (!this.isMember(node) || (incarnation !== undefined && kind === 'reset')) return
     const isByName = address.ip === undefined
-    const failures = getOrCreate(this.#failures, node, (): Failures => ({}))
+    const failures = this.#failures.getOrInsertComputed(node, (): Failures => ({}))
     const outcome = foundInstead === undefined ? FAILURES[kind] : 'belongs to another node'
     failures[isByName ? 'byName' : 'byIp'] = `${dialled} ${outcome}`
     const sighting = this.#sightings.get(node)

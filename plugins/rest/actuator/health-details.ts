@@ -1,4 +1,3 @@
-import { groupBy } from '../../../src/kernel/index.js'
 import { forEachInTurns } from './shared-rounds.js'
 import { shorten } from './shorten.js'
 import type { Viewer } from './viewer.js'
@@ -52,7 +51,7 @@ export class HealthDetails {
   static async of(component: string, details: Readonly<Record<string, unknown>>): Promise<HealthDetails> {
     const result = new HealthDetails()
     const pattern = CONTEXT_IN_KEY.get(component)
-    const keysByContext = groupBy(Object.keys(details), key => pattern?.exec(key)?.[1])
+    const keysByContext = Map.groupBy(Object.keys(details), key => pattern?.exec(key)?.[1])
     const share = Math.min(CONTEXT_SIZE_MAX, CONTEXTS_SIZE_MAX / keysByContext.size)
     for (const [context, keys] of keysByContext) {
       let remaining = context === undefined ? NODE_SIZE_MAX : share

@@ -1,5 +1,5 @@
 import { MetricJson, MetricNames, Type } from '../../../src/api/index.js'
-import { groupBy, type LoggerControl, type Measurement } from '../../../src/kernel/index.js'
+import type { LoggerControl, Measurement } from '../../../src/kernel/index.js'
 import { BadRequest, type CallRights, defineRoute, type HttpRoute } from '../../../src/wire/index.js'
 import { ACTUATOR_ROUTE_DEFAULTS, actuatorMediaType, describeActuatorResponse } from './actuator-json.js'
 import { metricJson, percentileJson } from './metric-json.js'
@@ -150,7 +150,7 @@ async function prometheusText(metrics: Metrics): Promise<Buffer> {
   const chunks: Buffer[] = []
   let text = ''
   // Different names may become the same name in Prometheus, which accepts only one heading per name.
-  for (const alike of groupBy(metrics.values(), ([first]) => prometheusName(first!)).values())
+  for (const alike of Map.groupBy(metrics.values(), ([first]) => prometheusName(first!)).values())
     await forEachInTurns(prometheusLines(alike.flat()), lines => {
       text += lines
       if (text.length < CHUNK_LENGTH) return

@@ -1,4 +1,4 @@
-import { BUCKET_BOUNDS_MS, groupBy, type Measurement } from '../../../src/kernel/index.js'
+import { BUCKET_BOUNDS_MS, type Measurement } from '../../../src/kernel/index.js'
 import { hasPercentiles, percentilesSeconds, QUANTILES } from './series.js'
 
 const BUCKET_BOUNDS = BUCKET_BOUNDS_MS.map(boundMs => String(boundMs / 1000))
@@ -8,7 +8,7 @@ const BUCKET_BOUNDS = BUCKET_BOUNDS_MS.map(boundMs => String(boundMs / 1000))
  * `prom-client` renders all series in one tick, which would delay heartbeats.
  */
 export function* prometheusLines(measurements: readonly Measurement[]): Iterable<string> {
-  for (const [name, family] of groupBy(measurements, prometheusName)) yield* lines(name, family)
+  for (const [name, family] of Map.groupBy(measurements, prometheusName)) yield* lines(name, family)
 }
 
 function* lines(name: string, family: readonly Measurement[]): Iterable<string> {

@@ -2,7 +2,6 @@ import {
   BUCKET_BOUNDS_MS,
   defaultNumber,
   gauge,
-  getOrCreate,
   type Measurement,
   publicLabelsOf,
   type Tags
@@ -61,7 +60,7 @@ export class SeriesTable {
   #addPrivate(measurement: Measurement, family: Family, context: string | undefined): void {
     const bytes = family.addPrivate(measurement, this.limits.seriesMax)
     if (bytes === 0) return
-    const share = getOrCreate(this.#shares, context, () => new ContextShare())
+    const share = this.#shares.getOrInsertComputed(context, () => new ContextShare())
     share.charge(family, bytes)
     this.#bytes += bytes - share.shrinkTo(this.#contextBytesMax)
     while (this.#bytes > this.limits.bytesMax) {
@@ -98,8 +97,8 @@ export class SeriesTable {
   }
 
   #familyOf(name: string, context: string | undefined): Family {
-    const families = getOrCreate(this.#families, name, () => new Map<string | undefined, Family>())
-    return getOrCreate(families, context, () => new Family(publicLabelsOf(name), this.nodeName))
+    const families = this.#families.getOrInsertComputed(name, () => new Map<string | undefined, Family>())
+    return families.getOrInsertComputed(context, () => new Family(publicLabelsOf(name), this.nodeName))
   }
 }
 

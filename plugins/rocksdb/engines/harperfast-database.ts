@@ -1,7 +1,7 @@
 import { KEY_BYTES_MAX } from '../../../src/storage/index.js'
 import { BLOCK_CACHE_BYTES, WRITE_BUFFER_BYTES } from '../engine.js'
 
-/** The subset of `@harperfast/rocksdb-js` that the store uses. Declared here because npm does not install that package on Node 20. */
+/** The subset of `@harperfast/rocksdb-js` that the store uses. Declared here because that package is optional. */
 export interface HarperfastLibrary {
   readonly RocksDatabase: {
     config(options: object): void

@@ -104,7 +104,7 @@ export class HarperfastEngine implements Engine {
         if (!isFirstPage && !isDone) await yieldToEventLoop()
         isFirstPage = false
         const page: Entry[] = []
-        for (let bytes = 0; !isDone && page.length < entriesMax && bytes < ITERATOR_PAGE_BYTES; ) {
+        for (let bytes = 0; !isDone && page.length < entriesMax && bytes < ITERATOR_PAGE_BYTES;) {
           const { done, value: entry } = entries.next()
           isDone = done === true
           if (done) break

@@ -15,10 +15,7 @@ interface Cause {
   metadata?: Record<string, string> | undefined
 }
 
-/**
- * Shared by all clients and all copies of the package, because a handler may send through another one. Before Node.js 24, its first `run`
- * slows down every promise of the process, so it is not entered without need.
- */
+/** Shared by all clients and all copies of the package, because a handler may send through another one. */
 const STORAGE: AsyncLocalStorage<{ cause?: Cause; correlationId?: string }> =
   Reflect.get(AsyncLocalStorage, STORAGE_KEY) ?? new AsyncLocalStorage()
 // Not on `globalThis`, because in Jest a test and `myelin/testing` have different ones.

@@ -68,7 +68,7 @@ export class Simulation {
   /** Handles the new events, and then each deadline and retry that falls due within the duration, at its time. */
   async advance(duration: Duration = 0): Promise<void> {
     const endMs = this.#nowMs + checkDuration('duration', duration)
-    for (let steps = 0; ; ) {
+    for (let steps = 0; ;) {
       const heads = this.#heads()
       const nextMs = Math.min(...[...heads, ...this.#schedules.values()].map(({ dueMs }) => dueMs))
       if (nextMs > endMs) break

@@ -38,9 +38,7 @@ const latestTasks = new WeakMap<Database, Promise<unknown>>()
  */
 export function sqlite<Db extends Database>(db: Db): ProjectionStore<Db> {
   if (isInTransaction(db) === undefined)
-    throw new TypeError(
-      'sqlite() needs a database of better-sqlite3, or of node:sqlite in Node.js 22.16 or later'
-    )
+    throw new TypeError('sqlite() needs a database of better-sqlite3 or of node:sqlite')
   const inTurn = <Result>(task: () => Promise<Result>) => {
     const result = Promise.resolve(latestTasks.get(db)).then(task, task)
     latestTasks.set(db, result)

@@ -1,7 +1,6 @@
 import {
   type Clock,
   coalesced,
-  groupBy,
   type Health,
   type HealthCheck,
   type Problem,
@@ -112,20 +111,20 @@ export function limitProblems(
   const bySeverity = [...problems].sort(
     (a, b) => Number(b.severity === 'broken') - Number(a.severity === 'broken')
   )
-  const groups = groupBy(bySeverity, ({ component, kind, context, symptomOf }) =>
+  const groups = Map.groupBy(bySeverity, ({ component, kind, context, symptomOf }) =>
     JSON.stringify([component, kind, context, symptomOf])
   )
   const ranked = [...groups.values()].flatMap(group =>
     group.slice(0, PROBLEMS_PER_KIND_MAX).map((problem, rank) => ({ problem, rank, group }))
   )
   ranked.sort((a, b) => a.rank - b.rank)
-  const interleaved = [...groupBy(ranked, ({ problem }) => problem.context)]
+  const interleaved = [...Map.groupBy(ranked, ({ problem }) => problem.context)]
     .flatMap(([context, own]) =>
       own.map((entry, round) => ({ ...entry, round: context === undefined ? -1 : round }))
     )
     .sort((a, b) => a.round - b.round)
   const retained = interleaved.filter(({ rank }, i) => i < DESCRIBED_PROBLEMS_MAX || rank === 0)
-  const retainedByGroup = groupBy(retained, ({ group }) => group)
+  const retainedByGroup = Map.groupBy(retained, ({ group }) => group)
   return retained.map(({ problem, rank, group }, i) => {
     const omitted = rank === 0 ? group.length - retainedByGroup.get(group)!.length : 0
     return {

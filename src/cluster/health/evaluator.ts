@@ -1,4 +1,4 @@
-import { formatList, groupBy } from '../../kernel/index.js'
+import { formatList } from '../../kernel/index.js'
 import { type CallRights, mayReadQuote } from '../../wire/index.js'
 import type { ProblemReport } from '../rpc/protocol.js'
 import { type Advice, advise, onlyIf } from './advice.js'
@@ -89,7 +89,7 @@ function mergeProblems(
   facts: ClusterObservation,
   sinceOf: (problem: HealthProblem) => number
 ): Finding[] {
-  const byCause = groupBy(problems, ({ kind, severity, nodes, variant, context }) =>
+  const byCause = Map.groupBy(problems, ({ kind, severity, nodes, variant, context }) =>
     JSON.stringify([kind, severity, nodes, variant, isCorruption(kind) && context])
   )
   const hasBrokenFinding = problems.some(({ severity }) => severity === 'broken')
@@ -164,7 +164,7 @@ function findComponentProblems(
     ({ node, problem }) =>
       !isExplained(problem, node) && !isSuperseded(problem, node) && !isMerelyClose(problem)
   )
-  const byKey = groupBy(reports, ({ node, problem: { component, kind, context, text, isClusterWide } }) =>
+  const byKey = Map.groupBy(reports, ({ node, problem: { component, kind, context, text, isClusterWide } }) =>
     JSON.stringify([component, kind, context, text?.title, isClusterWide ? null : node])
   )
   // A command may be valid only on the node that reported it, so the text must come from the node to which the command goes.

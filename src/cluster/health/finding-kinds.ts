@@ -202,7 +202,7 @@ export const PROBLEM_KINDS = {
     meaning:
       "A node's state store uses LevelDB, because RocksDB was not available when the store was created. It cannot be converted. LevelDB is tested far less, and its metadata can retain a few aggregate identifiers after an erasure.",
     remedy:
-      '[Replace the node](../how-to/replace-a-node.md) with one that runs Node.js 24. For a single node, take a backup, and restore it into a new directory. To keep LevelDB, set `myelin.storage.engine=classic-level`.'
+      '[Replace the node](../how-to/replace-a-node.md) with one on which RocksDB runs, such as the container image. For a single node, take a backup, and restore it into a new directory. To keep LevelDB, set `myelin.storage.engine=classic-level`.'
   },
   credentialExpiring: {
     meaning:

@@ -30,7 +30,7 @@ export function findForkSides(facts: ContextObservation): ForkSides | undefined 
     .sort((a, b) => (a.node < b.node ? -1 : 1))
   if (forks.length === 0) return undefined
   const isOwn = new Map<string, boolean>()
-  for (const pending = [...forks]; pending.length > 0; ) {
+  for (const pending = [...forks]; pending.length > 0;) {
     const linked = pending.findIndex(({ node, peer }) => isOwn.has(node) || isOwn.has(peer))
     const { node, peer } = pending.splice(Math.max(0, linked), 1)[0]!
     if (!isOwn.has(node)) isOwn.set(node, isOwn.get(peer) !== true)

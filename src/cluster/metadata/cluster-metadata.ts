@@ -1,6 +1,5 @@
 import { type AccessState, applyAccessChange, EMPTY_ACCESS_STATE } from '../../access/index.js'
 import type { Member } from '../../consensus/index.js'
-import { getOrCreate } from '../../kernel/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { MetadataChange, MetadataChangeOf } from './change.js'
 import {
@@ -376,7 +375,10 @@ function lookupBy<Key extends string>(key: Key) {
   let last: { records: object; value: unknown; found: unknown } | undefined
   return <T extends Record<Key, unknown>>(records: readonly T[], value: T[Key]) => {
     if (last?.records !== records || last.value !== value) {
-      const index = getOrCreate(indexes, records, () => new Map(records.map(record => [record[key], record])))
+      const index = indexes.getOrInsertComputed(
+        records,
+        () => new Map(records.map(record => [record[key], record]))
+      )
       last = { records, value, found: index.get(value) }
     }
     return last.found as T | undefined

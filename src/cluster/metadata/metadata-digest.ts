@@ -1,5 +1,4 @@
 import { crc32 } from 'node:zlib'
-import { getOrCreate } from '../../kernel/index.js'
 import type { MetadataState } from './records.js'
 
 /** Caches the digest of each record. Records are immutable, and a log entry replaces only a few of them. */
@@ -47,7 +46,7 @@ export function metadataDigest({
 function digestOfAll<T extends object>(records: readonly T[], fieldsOf: (record: T) => unknown[]): number {
   let sum = 0
   for (const record of records) {
-    const digest = getOrCreate(digests, record, () => crc32(JSON.stringify(fieldsOf(record))))
+    const digest = digests.getOrInsertComputed(record, () => crc32(JSON.stringify(fieldsOf(record))))
     sum = (sum + digest) | 0
   }
   return sum

@@ -5,7 +5,7 @@ import type { Reservation } from './reservation.js'
 
 /** A view that covers less of its backing buffer than this is copied. */
 const USED_FRACTION_MIN = 3 / 4
-/** Small copies share blocks of this size. Node's own pool will not do, because it has grown to 64 KiB in Node.js 24. */
+/** Small copies share blocks of this size. Node's own pool will not do, because it has 64 KiB by default. */
 const BLOCK_BYTES = 8 * 1024
 
 /** Returns the slice or a copy of it, so that the result pins at most 8 KiB, or a third more than its own length. */

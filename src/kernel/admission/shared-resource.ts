@@ -1,5 +1,4 @@
 import type { Clock } from '../clock.js'
-import { getOrCreate } from '../maps.js'
 import { Account, type AccountLevel, type Evictable, type Owner } from './account.js'
 import { type Lender, Loan, LoanQueue } from './loan.js'
 import { type ResourceOptions, SharingPolicy, UNAUTHENTICATED } from './policy.js'
@@ -119,7 +118,9 @@ export class SharedResource implements Ledger, Lender {
   }
 
   #addToTotal(caller: Account): void {
-    const total = getOrCreate(this.#callers.children, caller.name, () => this.#create('caller', caller.name))
+    const total = this.#callers.children.getOrInsertComputed(caller.name, () =>
+      this.#create('caller', caller.name)
+    )
     total.children.set(caller.parent!.name, caller)
     total.add(caller.used)
     caller.total = total

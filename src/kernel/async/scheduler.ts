@@ -218,7 +218,7 @@ export class Scheduler {
   flush(): void {
     const untilMs = this.#untilMs
     this.#untilMs = Number.POSITIVE_INFINITY
-    for (let hasRun = true; hasRun; ) {
+    for (let hasRun = true; hasRun;) {
       hasRun = false
       for (const { callers } of this.#queues.values()) {
         const tasks = callers.get(NO_CALLER) ?? new Set()

@@ -1,14 +1,6 @@
 /** The types available to properties that plugins declare. */
 export type PropertyType =
-  | 'string'
-  | 'boolean'
-  | 'int'
-  | 'float'
-  | 'duration'
-  | 'dataSize'
-  | 'list'
-  | 'path'
-  | 'choice'
+  'string' | 'boolean' | 'int' | 'float' | 'duration' | 'dataSize' | 'list' | 'path' | 'choice'
 
 /** All property types, including those that only built-in properties use. */
 export type InternalPropertyType = PropertyType | 'switch' | 'durationList'

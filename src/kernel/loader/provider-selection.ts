@@ -95,7 +95,7 @@ function findUnneeded(
     const needed = new Set(remaining.flatMap(plugin => wiringOf(plugin).uses.map(({ key }) => key)))
     return wiringOf(candidate).provides.some(token => providers.get(token) === candidate && needed.has(token))
   }
-  for (let next: Plugin | undefined; ; ) {
+  for (let next: Plugin | undefined; ;) {
     next = [...unselected].find(candidate => !out.has(candidate) && !isNeeded(candidate))
     if (next === undefined) return out
     out.add(next)

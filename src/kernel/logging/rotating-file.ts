@@ -39,7 +39,7 @@ export class RotatingFile {
     const isWritten = this.#attempt(() => {
       if (this.#bytes > 0 && this.#bytes + bytes.length > this.options.bytesMax) this.#rotate()
       if (this.#descriptor === undefined) this.#open()
-      for (let written = 0; written < bytes.length; ) written += writeSync(this.#descriptor!, bytes, written)
+      for (let written = 0; written < bytes.length;) written += writeSync(this.#descriptor!, bytes, written)
       this.#bytes += bytes.length
     })
     if (!isWritten) this.droppedRecords++

@@ -1,4 +1,4 @@
-import { type Clock, getOrCreate } from '../../kernel/index.js'
+import type { Clock } from '../../kernel/index.js'
 import { ServerError } from '../../wire/index.js'
 import { checkName } from '../client-text.js'
 import { EntryQuota, entriesOf } from './entry-quota.js'
@@ -100,7 +100,7 @@ export class ClientRegistry {
     this.stats.connects++
     this.#clients.set(client, this.clock.monotonicMs())
     this.countTags(client, 1)
-    this.#newest.set(getOrCreate(this.#byKey, encodeKey(client), () => new Set()).add(client), client)
+    this.#newest.set(this.#byKey.getOrInsertComputed(encodeKey(client), () => new Set()).add(client), client)
     for (const listener of this.#listeners) listener.clientConnected?.(client)
     return client
   }
@@ -185,7 +185,7 @@ export class ClientRegistry {
 const encodedKeys = new WeakMap<ClientKey, string>()
 
 function encodeKey(client: ClientKey): string {
-  return getOrCreate(encodedKeys, client, () =>
+  return encodedKeys.getOrInsertComputed(client, () =>
     JSON.stringify([client.context, client.caller, client.clientId])
   )
 }

@@ -44,7 +44,7 @@ class Tokens {
 
   /** Advances from the start of an object to just before the value of one of its members. */
   findMember(name: string): boolean {
-    for (let depth = 1; depth > 0; ) {
+    for (let depth = 1; depth > 0;) {
       let token = this.#next()
       if (depth === 1 && token === '"' && this.value === name) {
         token = this.#next()

@@ -1,4 +1,4 @@
-import { type Clock, getOrCreate, type Logger } from '../../kernel/index.js'
+import type { Clock, Logger } from '../../kernel/index.js'
 import type { ErrorCode } from '../../wire/index.js'
 import { truncate } from '../client-text.js'
 import type { MessageFailure } from './error-response.js'
@@ -102,7 +102,7 @@ export class FailureTable {
   }
 
   #failuresOf(context: string): ContextFailures {
-    return getOrCreate(this.#byContext, context, () => ({
+    return this.#byContext.getOrInsertComputed(context, () => ({
       entries: new Map(),
       logPeriodStartMs: Number.NEGATIVE_INFINITY,
       lines: 0

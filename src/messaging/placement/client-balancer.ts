@@ -1,4 +1,4 @@
-import { groupBy, type Timer } from '../../kernel/index.js'
+import type { Timer } from '../../kernel/index.js'
 import type { ConnectedClient } from '../clients/client-registry.js'
 import type { MessagingComponents } from '../components.js'
 import type { ClientMover } from './client-mover.js'
@@ -60,7 +60,7 @@ export class ClientBalancer {
     const { clients, clock, served } = this.deps
     if (clock.monotonicMs() - this.#movedAtMs < this.options.rateMs) return
     const idleTimesMs = this.deps.idleTimesMs()
-    for (const [context, local] of groupBy(clients.all(), client => client.context)) {
+    for (const [context, local] of Map.groupBy(clients.all(), client => client.context)) {
       if (!served.peers.get(context)?.length) continue
       for (const client of this.#selectClients(context, local, idleTimesMs)) {
         this.#movedAtMs = clock.monotonicMs()

@@ -1,4 +1,4 @@
-import { groupBy, type Timer } from '../../kernel/index.js'
+import type { Timer } from '../../kernel/index.js'
 import { checkName } from '../client-text.js'
 import type { MessagingComponents } from '../components.js'
 import { findLeaderElsewhere, type LeaderElsewhere, LeaderlessPeriod } from './cut-off-policy.js'
@@ -81,7 +81,7 @@ export class CutOffMonitor {
     this.#periods = new Map(
       leaderless.map(context => [context, this.#periods.get(context) ?? new LeaderlessPeriod(this.graceMs)])
     )
-    const connected = groupBy(leaderless.length === 0 ? [] : clients.all(), client => client.context)
+    const connected = Map.groupBy(leaderless.length === 0 ? [] : clients.all(), client => client.context)
     const own = new Map<string, LeaderlessContext>()
     for (const [context, period] of this.#periods) {
       // Checks are counted instead of time, so that a pause of this process does not use up the grace period.

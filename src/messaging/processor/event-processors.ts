@@ -1,4 +1,4 @@
-import { groupBy, type Scheduler } from '../../kernel/index.js'
+import type { Scheduler } from '../../kernel/index.js'
 import { ERROR_CODES, ServerError } from '../../wire/index.js'
 import type { ConnectedClient } from '../clients/client-registry.js'
 import {
@@ -81,7 +81,7 @@ export class EventProcessors {
       if (info.error || error !== '')
         found.push({ context: client.context, name: info.processorName, clientId: client.clientId, error })
     }
-    return [...groupBy(found, ({ context, name }) => `${context}/${name}`).values()].map(same => same[0]!)
+    return [...Map.groupBy(found, ({ context, name }) => `${context}/${name}`).values()].map(same => same[0]!)
   }
 
   /** Returns the event processors that a component runs. Each status lists all instances, including those in other components. */
@@ -188,7 +188,7 @@ export class EventProcessors {
     clients: readonly ConnectedClient[],
     request: InstructionRequest
   ): Promise<InstructionOutcome> {
-    const results = [...groupBy(clients, ({ node }) => node)].map(([node, onNode]) => {
+    const results = [...Map.groupBy(clients, ({ node }) => node)].map(([node, onNode]) => {
       const streamIds = onNode.map(({ streamId }) => streamId)
       return node === undefined
         ? this.platform.instruct(streamIds, request)

@@ -1,4 +1,3 @@
-import { groupBy } from '../../kernel/index.js'
 import type { ProcessorStatus } from './processor-status.js'
 import type { ProcessorWarning } from './processor-warning.js'
 import type { SegmentStatus } from './segments.js'
@@ -64,7 +63,7 @@ function claimOf(
 
 /** Returns a warning for unresponsive nodes, for segments with two owners, and for unclaimed segments. */
 export function processorWarnings(status: ProcessorStatus): ProcessorWarning[] {
-  const owners = groupBy(claimedSegments(status), ({ segmentId }) => segmentId)
+  const owners = Map.groupBy(claimedSegments(status), ({ segmentId }) => segmentId)
   const warnings = status.silentNodes.map<ProcessorWarning>(node => ({
     kind: 'silentNode',
     message: `${node} did not respond, so its clients are not listed`

@@ -1,4 +1,3 @@
-import { groupBy } from '../../kernel/index.js'
 import type { EventProcessorInfo } from '../../wire/generated/control.js'
 import { type CallRights, HIDDEN_QUOTE, mayReadQuote } from '../../wire/index.js'
 import type { ConnectedClient } from '../clients/client-registry.js'
@@ -53,7 +52,7 @@ export function processorStatuses(
   reports: Iterable<ProcessorReport>,
   silentNodes: readonly string[]
 ): ProcessorStatus[] {
-  const groups = groupBy(reports, ({ client, info }) =>
+  const groups = Map.groupBy(reports, ({ client, info }) =>
     JSON.stringify([client.context, info.processorName, info.tokenStoreIdentifier])
   )
   return [...groups.values()].map(group => {

@@ -1,4 +1,4 @@
-import { getOrCreate, groupBy, type Logger, reasonOf, SingleFlight } from '../../kernel/index.js'
+import { type Logger, reasonOf, SingleFlight } from '../../kernel/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { MessagingComponents } from '../components.js'
 import { isSharedStore, type ProcessorIdentity, processorKey } from '../processor/processor-identity.js'
@@ -94,7 +94,7 @@ export class AbsentProcessors {
     sightingOf: (status: ProcessorStatus) => Sighting | undefined
   ): Promise<void> {
     const { served, log } = this.deps
-    const byContext = groupBy(statuses, ({ context }) => context)
+    const byContext = Map.groupBy(statuses, ({ context }) => context)
     const changes = new Map<string, KnownProcessor[]>()
     this.#contexts = new Map([...this.#contexts].filter(([context]) => served.nodesOf(context)))
     // A context that cannot be read has findings of its own.
@@ -203,12 +203,12 @@ export function knownKey({ name, application }: Pick<KnownProcessor, 'name' | 'a
 
 /** Returns a function that finds the statuses of a known processor. Its application counts too, because an in-memory store changes its id. */
 function indexRuns(statuses: readonly ProcessorStatus[]): (known: KnownProcessor) => ProcessorStatus[] {
-  const byStore = groupBy(statuses.filter(isSharedStore), processorKey)
+  const byStore = Map.groupBy(statuses.filter(isSharedStore), processorKey)
   const byApplication = new Map<string, Set<ProcessorStatus>>()
   for (const status of statuses)
     for (const { client } of status.instances) {
       const key = knownKey({ name: status.name, application: client.componentName })
-      getOrCreate(byApplication, key, () => new Set()).add(status)
+      byApplication.getOrInsertComputed(key, () => new Set()).add(status)
     }
   const context = statuses[0]?.context ?? ''
   return known =>

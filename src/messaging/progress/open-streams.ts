@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../kernel/index.js'
 import type { ConnectedClient } from '../clients/client-registry.js'
 import { type OpenStream, readerKey } from './event-logs.js'
 
@@ -16,9 +15,9 @@ export class OpenStreams {
   constructor(streams: readonly OpenStream[]) {
     const create = (): DcbStreams => ({ namesDigests: new Set(), positions: new Set() })
     for (const stream of streams) {
-      if (stream.reader !== undefined) getOrCreate(this.#classic, stream.reader, () => []).push(stream)
+      if (stream.reader !== undefined) this.#classic.getOrInsertComputed(stream.reader, () => []).push(stream)
       else {
-        const { namesDigests, positions } = getOrCreate(this.#dcb, connectionKey(stream), create)
+        const { namesDigests, positions } = this.#dcb.getOrInsertComputed(connectionKey(stream), create)
         namesDigests.add(stream.namesDigest)
         positions.add(stream.position)
       }

@@ -1,5 +1,5 @@
 import type { ProcessorProgress } from '../../api/index.js'
-import { batched, groupBy, Mutex, SingleFlight, type Timer, withTimeout } from '../../kernel/index.js'
+import { batched, Mutex, SingleFlight, type Timer, withTimeout } from '../../kernel/index.js'
 import type { ConnectedClient } from '../clients/client-registry.js'
 import type { MessagingComponents } from '../components.js'
 import type { EventProcessors } from '../processor/event-processors.js'
@@ -120,7 +120,7 @@ export class ProgressMonitor {
 
   async #measureRunning(statuses: readonly ProcessorStatus[], silent: readonly string[]): Promise<void> {
     const { sources, scheduler } = this.deps
-    const byContext = groupBy(statuses, ({ context }) => context)
+    const byContext = Map.groupBy(statuses, ({ context }) => context)
     const open = await sources.streams()
     const isPartial = silent.length + open.silent.length > 0
     // A context that cannot be read has findings of its own.

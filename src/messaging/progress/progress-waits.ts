@@ -2,7 +2,6 @@ import {
   batched,
   type Clock,
   formatList,
-  getOrCreate,
   Mutex,
   type Reservation,
   type Scheduler,
@@ -154,8 +153,8 @@ export class ProgressWaits {
   /** Joins the next poll, and never one that has begun: its head could miss an event that was acknowledged since. */
   view(context: string, selector: ConsumerSelector): Promise<ConsumerView> {
     const create = () => batched(new Mutex(), () => viewConsumers(this.sources, context, selector))
-    const polls = getOrCreate(this.#polls, selector, () => new Map())
-    return getOrCreate(polls, context, create)(undefined)
+    const polls = this.#polls.getOrInsertComputed(selector, () => new Map())
+    return polls.getOrInsertComputed(context, create)(undefined)
   }
 }
 

@@ -1,4 +1,4 @@
-import { groupBy, type Reservation } from '../../kernel/index.js'
+import type { Reservation } from '../../kernel/index.js'
 import { scanRequestMetaData, withMetaDataText } from '../../wire/index.js'
 import type { MessageFailure } from '../handlers/error-response.js'
 import type { ServedContexts } from '../peers/served-contexts.js'
@@ -115,7 +115,7 @@ export function markStale(response: Buffer, reason: string): Buffer {
 function rank(query: HeldQuery, views: readonly ConsumerView[]): Ranked[][] {
   const handlers = Array.from(query.candidates(), ({ stream }) => stream)
   const unconstrained: Reached = { position: Number.MAX_SAFE_INTEGER, reason: '' }
-  return Array.from(groupBy(handlers, ({ componentName }) => componentName).values(), instances => {
+  return Array.from(Map.groupBy(handlers, ({ componentName }) => componentName).values(), instances => {
     const byView = views.map(view => view.of(instances))
     const slowestOf = (i: number) =>
       byView.reduce((min, all) => (all[i]!.position < min.position ? all[i]! : min), unconstrained)

@@ -1,11 +1,4 @@
-import {
-  type Clock,
-  FLUSH_MS_MAX,
-  flushContent,
-  getOrCreate,
-  type SharedResource,
-  sleep
-} from '../../kernel/index.js'
+import { type Clock, FLUSH_MS_MAX, flushContent, type SharedResource, sleep } from '../../kernel/index.js'
 import type { NodeCalls } from '../node-calls.js'
 import type { PeerConnectivity } from '../peer-connectivity.js'
 import { defineRpc, RpcClient, rpcHandler } from '../rpc.js'
@@ -45,7 +38,7 @@ export class ReaderFlusher implements NodeService {
 
   /** Never rejects. A node that does not respond is left out. */
   flush(context: string): Promise<void> {
-    return getOrCreate(this.#pending, context, async () => {
+    return this.#pending.getOrInsertComputed(context, async () => {
       const { memory, link, clock } = this.deps
       await sleep(clock, BATCH_MS)
       this.#pending.delete(context)

@@ -225,7 +225,7 @@ export class CachePartition implements TaskCache {
   /** Frees about a page of memory. Once it has spared `STEP_BYTES_MAX` of hot data, it evicts whatever comes next. */
   shrink(): void {
     const targetBytes = Math.max(0, this.bytes - Math.max(1, this.shared.pages.eventBytesMax))
-    for (let visitedBytes = 0; this.bytes > targetBytes; ) {
+    for (let visitedBytes = 0; this.bytes > targetBytes;) {
       const isAging = this.#agingBytes >= (this.#main.items.first?.byteLength ?? Number.POSITIVE_INFINITY)
       const isMain = isAging || this.#probation.bytes <= PROBATION_SHARE * this.bytes
       const bytes = this.#evict(isMain ? this.#main : this.#probation, visitedBytes < STEP_BYTES_MAX)
@@ -255,7 +255,7 @@ export class CachePartition implements TaskCache {
 
   /** Works in steps, because a gigabyte would block the main thread for a second. */
   #freePages(dropped: Queue): void {
-    for (let bytes = 0; dropped.items.length > 0 && bytes < STEP_BYTES_MAX; ) {
+    for (let bytes = 0; dropped.items.length > 0 && bytes < STEP_BYTES_MAX;) {
       const item = dropped.items.shift()!
       if (item instanceof EventPage) this.shared.pages.free(item)
       bytes += item.byteLength

@@ -67,7 +67,7 @@ export class JournalBlockReader {
    */
   findAfter(position: number): (ReadResult & { kind: 'record' }) | undefined {
     let followsFragment = false
-    for (let at = position + 1; at < this.#end; ) {
+    for (let at = position + 1; at < this.#end;) {
       const found = this.#recordAt(at)
       if (found !== undefined) return found
       const fragment: Fragment | undefined =

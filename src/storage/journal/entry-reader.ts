@@ -30,7 +30,7 @@ export class EntryReader {
   ): Promise<readonly LogEntry[]> {
     const found: LogEntry[] = []
     let bytes = 0
-    for (let next = from; next <= to; ) {
+    for (let next = from; next <= to;) {
       const run = index.findRun(next)
       if (run === undefined) break
       // Later appends may have overwritten the last entries of this record.

@@ -77,7 +77,7 @@ export class JournalRecovery {
     let isWhole = size <= FIRST_READ_BYTES
     let reader = new JournalBlockReader(serial, await this.#load(file, Math.min(size, FIRST_READ_BYTES)))
     this.#hasEndMarker = false
-    for (let position = 0; ; ) {
+    for (let position = 0; ;) {
       const found = reader.read(position)
       if (found.kind === 'endOfFile') {
         this.#hasEndMarker = true

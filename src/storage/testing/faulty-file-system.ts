@@ -6,15 +6,7 @@ import { SeededRandom } from './seeded-random.js'
 
 /** A file system operation into which a fault can be injected. */
 export type Operation =
-  | 'open'
-  | 'read'
-  | 'write'
-  | 'sync'
-  | 'truncate'
-  | 'rename'
-  | 'link'
-  | 'remove'
-  | 'syncDirectory'
+  'open' | 'read' | 'write' | 'sync' | 'truncate' | 'rename' | 'link' | 'remove' | 'syncDirectory'
 
 /** Thrown by any operation after the simulated process has crashed. */
 export class CrashedError extends Error {

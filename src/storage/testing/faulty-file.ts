@@ -128,7 +128,7 @@ class Content {
 }
 
 function* sectorsOf({ position, bytes }: PendingWrite): Iterable<PendingWrite> {
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const end = Math.min(bytes.length, at + SECTOR_BYTES - ((position + at) % SECTOR_BYTES))
     yield { position: position + at, bytes: bytes.subarray(at, end) }
     at = end

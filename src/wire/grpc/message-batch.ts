@@ -8,7 +8,7 @@ const EMPTY = Buffer.alloc(0)
 /** Returns the messages of a batch, as views of its buffer. Omits those that are longer than `bytesMax`. */
 export function splitBatch({ bytes }: MessageBatch, bytesMax = bytes.length): Buffer[] {
   const messages: Buffer[] = []
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const start = at + MESSAGE_PREFIX_BYTES
     at = start + bytes.readUInt32BE(at + 1)
     if (at - start <= bytesMax) messages.push(bytes.subarray(start, at))

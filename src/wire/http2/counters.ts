@@ -10,13 +10,7 @@ import type { FloodKind } from './limits.js'
  * - `memory`: the node evicted a call whose response the client was not reading.
  */
 export type ConnectionCloseReason =
-  | FloodKind
-  | 'protocol'
-  | 'headers'
-  | 'unread'
-  | 'greeting'
-  | 'silence'
-  | 'memory'
+  FloodKind | 'protocol' | 'headers' | 'unread' | 'greeting' | 'silence' | 'memory'
 
 /** Why a request was rejected. The values are metric labels. */
 export type RefusalReason = 'tooMany' | 'malformed' | 'headers'

@@ -25,7 +25,7 @@ export class SendQueue {
       this.#chunks.push(retainableSlice(bytes))
       return
     }
-    for (let copied = 0; copied < bytes.length; ) {
+    for (let copied = 0; copied < bytes.length;) {
       if (this.#block === undefined || this.#blockLength === this.#block.length) {
         this.#seal()
         this.#block = Buffer.allocUnsafeSlow(
@@ -47,7 +47,7 @@ export class SendQueue {
     this.bytes -= length
     this.takenBytes += length
     const end = at + length
-    for (let next = at; next < end; ) {
+    for (let next = at; next < end;) {
       if (this.#chunks.length === 0) this.#seal()
       const chunk = this.#chunks[0]!
       const copied = chunk.copy(target, next, this.#taken, this.#taken + end - next)

@@ -66,7 +66,7 @@ export function dcbContentFormat(nameField: number, metaDataField: number): Cont
     },
     readMetaData(message) {
       const entries = new Map<string, string>()
-      for (const reader = new FieldReader(message); reader.find(lengthDelimitedTag(metaDataField)); ) {
+      for (const reader = new FieldReader(message); reader.find(lengthDelimitedTag(metaDataField));) {
         const entry = reader.message()
         const key = readMapKey(entry)
         let value = ''

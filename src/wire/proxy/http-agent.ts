@@ -48,7 +48,7 @@ export function createHttpAgent(protocol: 'http:' | 'https:', options?: AgentOpt
 }
 
 /**
- * Node.js 24 takes unread bytes on a connected socket for a stale response, and fails the request with "socket hang up". On a new TLS socket
+ * Node.js takes unread bytes on a connected socket for a stale response, and fails the request with "socket hang up". On a new TLS socket
  * they belong to the handshake. Waiting for its end would not help, because session tickets follow.
  */
 function allowHandshake(socket: Socket): Socket {

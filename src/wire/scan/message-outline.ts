@@ -32,7 +32,7 @@ export class MessageOutline {
     if (this.#isInvalid) return
     const bytes = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk])
     let at = 0
-    for (let previous = -1; at > previous && !this.#isInvalid; ) {
+    for (let previous = -1; at > previous && !this.#isInvalid;) {
       const skipped = Math.min(this.#skippedBytes, bytes.length - at)
       this.#skippedBytes -= skipped
       previous = at + skipped

@@ -40,7 +40,7 @@ export function readMap(
 ): Map<string, TypedValue> {
   const map = new Map<string, TypedValue>()
   let count = 0
-  for (const entries = new MapEntries(message, lengthDelimitedTag(field)); entries.next(); ) {
+  for (const entries = new MapEntries(message, lengthDelimitedTag(field)); entries.next();) {
     if (++count > entriesMax) continue
     const { keyStart, keyEnd, valueStart, valueEnd } = entries
     map.set(message.toString('utf8', keyStart, keyEnd), readValue(valueStart, valueEnd))
@@ -58,7 +58,7 @@ export function typedMapLookup(
   const wanted = new Set(keys)
   return message => {
     const found = new Map<string, readonly [start: number, end: number]>()
-    for (const entries = new MapEntries(message, lengthDelimitedTag(field)); entries.next(); ) {
+    for (const entries = new MapEntries(message, lengthDelimitedTag(field)); entries.next();) {
       if (!hashes.has(hashRange(message, entries.keyStart, entries.keyEnd))) continue
       const key = message.toString('utf8', entries.keyStart, entries.keyEnd)
       if (wanted.has(key)) found.set(key, [entries.valueStart, entries.valueEnd])

@@ -82,7 +82,7 @@ export async function testQueries(t: Test, open: OpenClient): Promise<void> {
           if ((data as { index: number }).index !== read) t.fail(`result ${read} is out of order`)
           if (++read < 300) continue
           // Other queries still get through while this one is stalled.
-          for (let before = -1; before < produced; ) {
+          for (let before = -1; before < produced;) {
             before = produced
             for (const _ of range(10)) await caller.first({ type, data: 'ping' })
           }

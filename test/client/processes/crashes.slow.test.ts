@@ -120,7 +120,7 @@ t.test(
     }
     await until('every offer has expired, and everybody else has been reminded', isSettled, DEADLINE_MS)
     const { payments } = clinic.defineClinic({ call() {} }, { waitMs: 0 })
-    for (let head = -1; head !== (await events.head()); ) {
+    for (let head = -1; head !== (await events.head());) {
       head = await events.head()
       for (const definition of [payments, clinic.defineBalances(database.pool)])
         await events.reached(definition, undefined, { timeout: DEADLINE_MS })

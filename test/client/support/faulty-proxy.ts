@@ -138,7 +138,7 @@ export class FaultyProxy {
 function readFrames(socket: Socket, prefaceBytes: number, onFrame: (frame: Buffer) => void): void {
   let input = Buffer.alloc(0)
   let pendingBytes = prefaceBytes
-  socket.on('data', chunk => {
+  socket.on('data', (chunk: Buffer) => {
     input = Buffer.concat([input, chunk])
     while (input.length >= FRAME_HEADER_BYTES) {
       const length = pendingBytes || FRAME_HEADER_BYTES + input.readUIntBE(0, 3)

@@ -1,13 +1,12 @@
 // Appends an event to the node at SERVER with OpenTelemetry enabled, and returns the names of the spans.
-const {
-  InMemorySpanExporter,
-  NodeTracerProvider,
-  SimpleSpanProcessor
-} = require('@opentelemetry/sdk-trace-node')
+const { trace } = require('@opentelemetry/api')
+const { InMemorySpanExporter, TracerProvider, SimpleSpanProcessor } = require('@opentelemetry/sdk-trace')
 
 module.exports = async ({ connect }) => {
   const exporter = new InMemorySpanExporter()
-  new NodeTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] }).register()
+  trace.setGlobalTracerProvider(
+    new TracerProvider({ spanProcessors: [new SimpleSpanProcessor({ exporter })] })
+  )
   const client = await connect({ servers: [process.env.SERVER] })
   await client.events.append([{ type: 'Traced' }])
   await client.close()

@@ -75,7 +75,7 @@ function countSyncs(file: string): number {
 
 /** Waits until no node is fsyncing, so that a late fsync for the previous append is not credited to the next one. */
 async function settled(syncs: () => number[]): Promise<number[]> {
-  for (let before = syncs(); ; ) {
+  for (let before = syncs(); ;) {
     await new Promise(resolve => setTimeout(resolve, 20))
     const now = syncs()
     if (now.every((count, node) => count === before[node])) return now

@@ -137,10 +137,7 @@ export class HistoryClients {
     )
     this.#loneRead = Promise.race([read, delay(LONE_READ_WAIT_MS)])
     await read
-    for (
-      const endMs = performance.now() + LONE_READ_INTERVAL_MS;
-      performance.now() < endMs && !this.#isOver;
-    )
+    for (const endMs = performance.now() + LONE_READ_INTERVAL_MS; performance.now() < endMs && !this.#isOver;)
       await delay(50)
   }
 

@@ -58,7 +58,7 @@ export function encodeEvents(events: readonly Buffer[]): Buffer {
 
 export function decodeEvents(body: Buffer): Buffer[] {
   const events: Buffer[] = []
-  for (let at = 0; at < body.length; ) {
+  for (let at = 0; at < body.length;) {
     const from = at + LENGTH_BYTES
     at = from + body.readUInt32BE(at)
     events.push(body.subarray(from, at))

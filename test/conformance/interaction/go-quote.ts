@@ -15,7 +15,7 @@ const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 /** Quotes bytes like Go's %q verb. */
 export function goQuote(data: Buffer): string {
   let text = ''
-  for (let at = 0; at < data.length; ) {
+  for (let at = 0; at < data.length;) {
     const character = characterAt(data, at)
     if (character === undefined) {
       text += `\\x${hex(data[at]!, 2)}`

@@ -84,7 +84,7 @@ export class Callers {
 
   /** Repeats a request after a conflict. If it has a key, it also goes to the other instance after an unknown outcome. */
   async #book(request: Request, first: number): Promise<Outcome> {
-    for (let turn = first; ; ) {
+    for (let turn = first; ;) {
       const outcome = await this.#attempt(request, this.instances[turn % this.instances.length]!)
       await sleep(PAUSE_MS)
       const isResent = outcome === 'unknown' && request.isKeyed

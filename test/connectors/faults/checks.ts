@@ -1,7 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Test } from 'tap'
 import { connect } from '../../../src/client/entry.js'
-import { groupBy } from '../../../src/kernel/maps.js'
 import { DCB_CONTEXT } from '../../cluster/processes/raft-processes.js'
 import { until } from '../../support/until.js'
 import { BOOKED_TYPES } from '../box-office.js'
@@ -27,8 +26,8 @@ export async function checkHistory(
   attempts: readonly Attempt[]
 ): Promise<void> {
   const { bookings } = await readEvents(deployment)
-  const shows = groupBy(bookings, ({ show }) => show)
-  const guests = groupBy(bookings, ({ guest }) => guest)
+  const shows = Map.groupBy(bookings, ({ show }) => show)
+  const guests = Map.groupBy(bookings, ({ guest }) => guest)
   const stored = new Set(bookings.map(({ attempt }) => attempt))
   const told = (outcome: Outcome) => attempts.filter(attempt => attempt.outcome === outcome)
   const none = (violations: readonly object[], claim: string) =>
@@ -70,7 +69,7 @@ export async function checkHistory(
   await eventuallyNone(t, 'the read model equals a fold of the events', () => wrongGuestLists(deployment))
 
   // Without these, the checks above would prove little.
-  const outcomes = groupBy(attempts, ({ outcome }) => outcome!)
+  const outcomes = Map.groupBy(attempts, ({ outcome }) => outcome!)
   t.equal(outcomes.size, 5, 'the callers have seen every outcome')
   t.ok(
     [...shows.values()].some(seats => new Set(seats.map(({ handlerPid }) => handlerPid)).size > 1),
@@ -83,7 +82,7 @@ export async function checkHistory(
 }
 
 async function wrongGuestLists(deployment: Deployment): Promise<object[]> {
-  const shows = groupBy((await readEvents(deployment)).bookings, ({ show }) => show)
+  const shows = Map.groupBy((await readEvents(deployment)).bookings, ({ show }) => show)
   const { rows } = await deployment.database.query<{ show: string; guests: string[] }>('TABLE guest_lists')
   const lists = new Map(rows.map(({ show, guests }) => [show, guests]))
   return [...new Set([...shows.keys(), ...lists.keys()])]

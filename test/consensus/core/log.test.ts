@@ -116,7 +116,7 @@ t.test('findConflict returns the first index that is missing or has a different 
     )
     // Read a long log page by page, as the leader does for a peer.
     let seen = 0
-    for (let at = 101; at <= log.lastIndex; ) {
+    for (let at = 101; at <= log.lastIndex;) {
       const page = log.entries(at, 200)!
       t.ok(page.length > 0)
       for (const { index } of page)

@@ -213,7 +213,7 @@ export class TestCluster {
 
   /** Waits until nothing more can happen without advancing the clock. */
   async settle(): Promise<void> {
-    for (let quiet = 0; quiet < 6; ) {
+    for (let quiet = 0; quiet < 6;) {
       await new Promise(resolve => setImmediate(resolve))
       const isBusy =
         this.network.inFlight > 0 || this.nodes.some(node => node.isUp && !node.consensus.loop.isIdle)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { Message, MessageType } from '../../../src/consensus/core/message.js'
 import type { GroupMessage } from '../../../src/consensus/ports.js'

@@ -1,5 +1,5 @@
 import assert from 'node:assert'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { streamService } from '../../../plugins/eventstore/streams/stream-service.js'
 import { encodeEntry } from '../../../src/eventstore/core/entry.js'

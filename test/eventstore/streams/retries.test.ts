@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { streamHealth } from '../../../plugins/eventstore/streams/stream-health.js'
 import type { StreamOptions } from '../../../src/eventstore/index.js'

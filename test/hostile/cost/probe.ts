@@ -66,7 +66,7 @@ function start(socketPath: string): void {
 }
 
 async function untilIdle(): Promise<void> {
-  for (const endMs = Date.now() + IDLE_TIMEOUT_MS; Date.now() < endMs; ) {
+  for (const endMs = Date.now() + IDLE_TIMEOUT_MS; Date.now() < endMs;) {
     const before = performance.eventLoopUtilization()
     await setTimeout(IDLE_WINDOW_MS)
     if (performance.eventLoopUtilization(before).utilization < 0.5) return

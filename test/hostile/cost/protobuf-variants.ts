@@ -181,7 +181,7 @@ function split(message: Buffer, field: DescField): { value: Buffer; rest: Buffer
   const removed = (field.oneof?.fields ?? [field]).map(({ number }) => number)
   const rest: Buffer[] = []
   let value = EMPTY
-  for (const reader = new BinaryReader(message); reader.pos < reader.len; ) {
+  for (const reader = new BinaryReader(message); reader.pos < reader.len;) {
     const start = reader.pos
     const [number, wireType] = reader.tag()
     if (number === field.number && wireType === WireType.LengthDelimited) value = Buffer.from(reader.bytes())

@@ -117,7 +117,7 @@ export function attackHttp(port: number, random: Random): Promise<HttpResponse> 
     const socket = connect(port, '127.0.0.1')
     const chunks: Buffer[] = []
     socket.on('error', () => {})
-    socket.on('data', chunk => chunks.push(chunk))
+    socket.on('data', (chunk: Buffer) => chunks.push(chunk))
     // A request that declares more data than it sends never gets a response.
     const timer = setTimeout(() => socket.destroy(), 400)
     socket.on('close', () => {

@@ -56,7 +56,7 @@ export class RawConnection {
   ) {
     this.#socket = connect(port, '127.0.0.1')
     this.#socket.on('error', () => {})
-    this.#socket.on('data', chunk => this.#onData(chunk))
+    this.#socket.on('data', (chunk: Buffer) => this.#onData(chunk))
     this.ready = new Promise(resolve =>
       this.#socket.once('data', () => resolve()).once('close', () => resolve())
     )
@@ -101,7 +101,7 @@ export class RawConnection {
 
   /** Sends all bytes as fast as the server accepts them, until the stream or the connection ends. */
   async writeAll(id: number, bytes: Buffer): Promise<void> {
-    for (let at = 0; at < bytes.length && this.#open.has(id); ) {
+    for (let at = 0; at < bytes.length && this.#open.has(id);) {
       const extraBytes = this.#extraBytes.get(id) ?? 0
       const allowedBytes = Math.min(this.#windowBytes, this.#streamWindowBytes + extraBytes, frameBytesMax)
       const chunk = bytes.subarray(at, at + Math.max(0, allowedBytes))

@@ -56,7 +56,7 @@ export class ServerMonitor {
 
   /** Waits until a metric has risen to `value` or has stopped rising, and returns the last reading. How fast it rises does not matter. */
   async reached(name: string, value: number): Promise<number> {
-    for (let highest = 0; ; ) {
+    for (let highest = 0; ;) {
       const seen = await this.#until(name, seen => seen > highest)
       if (seen >= value || seen <= highest) return seen
       highest = seen

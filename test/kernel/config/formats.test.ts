@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { type PropertyValue, parseDuration, valueFormat } from '../../../src/kernel/config/formats.js'
 import type { Property } from '../../../src/kernel/config/property.js'

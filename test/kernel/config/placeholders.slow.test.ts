@@ -1,5 +1,5 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are placeholders in properties files
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { ConfigurationError, loadConfiguration } from '../../../src/kernel/config/index.js'
 import { expandPlaceholders } from '../../../src/kernel/config/placeholders.js'

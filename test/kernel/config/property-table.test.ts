@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { valueFormat } from '../../../src/kernel/config/formats.js'
 import { toEnvVarName } from '../../../src/kernel/config/index.js'
@@ -69,10 +69,14 @@ t.test('every alias refers to its property', async t => {
 
 t.test('case, dashes and underscores are ignored in files', async () => {
   fc.assert(
-    fc.property(fc.constantFrom(...plain), fc.infiniteStream(fc.nat(5)), ({ name }, choices) => {
-      const written = [...name].map(character => respell(character, choices.next().value ?? 0)).join('')
-      return index.find(written)?.name === name
-    }),
+    fc.property(
+      fc.constantFrom(...plain),
+      fc.iterator(fc.nat(5), { minLength: Number.POSITIVE_INFINITY }),
+      ({ name }, choices) => {
+        const written = [...name].map(character => respell(character, choices.next().value ?? 0)).join('')
+        return index.find(written)?.name === name
+      }
+    ),
     { numRuns: 2000 }
   )
 })
@@ -90,11 +94,15 @@ t.test('every documented environment variable refers to its property', async t =
 
 t.test('environment variables are accepted with any case and separators', async () => {
   fc.assert(
-    fc.property(fc.constantFrom(...plain), fc.infiniteStream(fc.nat(5)), ({ name }, choices) => {
-      const base = name.replace(/\./g, '_')
-      const written = [...base].map(character => respell(character, choices.next().value ?? 0)).join('')
-      return index.findEnvironment(written)?.name === name
-    }),
+    fc.property(
+      fc.constantFrom(...plain),
+      fc.iterator(fc.nat(5), { minLength: Number.POSITIVE_INFINITY }),
+      ({ name }, choices) => {
+        const base = name.replace(/\./g, '_')
+        const written = [...base].map(character => respell(character, choices.next().value ?? 0)).join('')
+        return index.findEnvironment(written)?.name === name
+      }
+    ),
     { numRuns: 2000 }
   )
 })

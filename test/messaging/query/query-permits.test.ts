@@ -76,7 +76,7 @@ class Application {
 
   settle(): void {
     const { counts, returnsQueryOn } = this.library
-    for (this.#cluster.network.settle(); this.#read < this.handler.out.written.length; ) {
+    for (this.#cluster.network.settle(); this.#read < this.handler.out.written.length;) {
       const entry = this.handler.log[this.#read++]!
       if (entry.startsWith('query') ? returnsQueryOn === 'receipt' : counts.test(entry)) this.#consume()
       this.#cluster.network.settle()

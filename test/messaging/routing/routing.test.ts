@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { LocalRoundRobinSelector } from '../../../src/messaging/query/handler-selector.js'
 import type { QueryRegistration } from '../../../src/messaging/query/query-handler.js'

@@ -158,7 +158,7 @@ export function readResponse(stream: ClientHttp2Stream): Promise<RawResponse> {
 
 function splitMessages(bytes: Buffer): Buffer[] {
   const messages: Buffer[] = []
-  for (let offset = 0; offset < bytes.length; ) {
+  for (let offset = 0; offset < bytes.length;) {
     const end = offset + 5 + bytes.readUInt32BE(offset + 1)
     messages.push(bytes.subarray(offset + 5, end))
     offset = end

@@ -1,7 +1,7 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import t, { type Test } from 'tap'
-import { groupBy, Scheduler, systemClock } from '../../../src/kernel/index.js'
+import { Scheduler, systemClock } from '../../../src/kernel/index.js'
 import { listStreamMethod, unaryMethod } from '../../../src/wire/grpc/index.js'
 import { frame as http2Frame } from '../../wire/http2/support/fake-socket.js'
 import {
@@ -238,7 +238,7 @@ function iterationCounter(t: Test): () => number {
 }
 
 const largestGroup = (iterations: readonly number[]) =>
-  Math.max(...[...groupBy(iterations, iteration => iteration).values()].map(({ length }) => length))
+  Math.max(...[...Map.groupBy(iterations, iteration => iteration).values()].map(({ length }) => length))
 
 t.test('costly calls that arrive together are spread over event loop iterations, in order', async t => {
   let nowMs = 0
@@ -268,7 +268,7 @@ t.test('lists that are requested together are encoded over several event loop it
   const list = listStreamMethod('/test.Service/List', function* () {
     for (let i = 0; i < 4; i++) {
       encodedIn.push(iteration())
-      for (const untilMs = performance.now() + 1; performance.now() < untilMs; );
+      for (const untilMs = performance.now() + 1; performance.now() < untilMs;);
       yield Buffer.alloc(8192)
     }
   })

@@ -209,7 +209,7 @@ t.test('watchers share the health checks, and a flood of them does not lock out 
   const padding = { padding: 'x'.repeat(7000) }
   const isWatching = (call = request(session, watch, padding).end(frame(asking('')))) =>
     new Promise(resolve => call.once('data', () => resolve(true)).once('close', () => resolve(false)))
-  for (let isFull = false; !isFull; )
+  for (let isFull = false; !isFull;)
     isFull = (await Promise.all(Array.from({ length: 256 }, () => isWatching()))).includes(false)
   // With grpc-js, the refused calls of a batch hold memory for a moment too, so there may be space for a few more.
   while (await isWatching());

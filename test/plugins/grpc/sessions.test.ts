@@ -33,7 +33,7 @@ t.test(
       await once(socket, 'close')
       await eventually(() => server.connections.open === 1, `the connection with ${name} is closed`)
     }
-    // Under grpc-js, Node.js 24 itself closes the four connections with a protocol error, so the server does not count them.
+    // Under grpc-js, Node.js itself closes the four connections with a protocol error, so the server does not count them.
     const counts = testTransport === 'grpc-js' ? [2, 6] : [6]
     t.ok(counts.includes(endedConnections(server)), `${endedConnections(server)} connections were counted`)
     const gone = connectTcp(server.port, '127.0.0.1')

@@ -67,7 +67,7 @@ async function otherProcess(): Promise<{ pid: number; end: () => Promise<void> }
 }
 
 async function until(condition: () => boolean): Promise<void> {
-  for (const endMs = Date.now() + 10_000; !condition(); ) {
+  for (const endMs = Date.now() + 10_000; !condition();) {
     if (Date.now() > endMs) throw new Error('timed out')
     await new Promise(resolve => setTimeout(resolve, 5))
   }

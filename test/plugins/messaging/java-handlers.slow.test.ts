@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { createServer, connect as dial } from 'node:http2'
+import { createServer, connect as dial, type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2'
 import type { AddressInfo } from 'node:net'
 import t, { type Test } from 'tap'
 import { connect } from '../../../src/client/entry.js'
@@ -52,7 +52,7 @@ t.test('myelin/client is not limited behind a proxy that replaces the user-agent
 /** Starts an HTTP/2 proxy that sends its own `user-agent`. Returns its address. */
 async function startProxy(t: Test, target: string): Promise<string> {
   const upstream = dial(`http://${target}`).on('error', () => {})
-  const proxy = createServer().on('stream', (down, headers) => {
+  const proxy = createServer().on('stream', (down: ServerHttp2Stream, headers: IncomingHttpHeaders) => {
     const up = upstream.request({ ...headers, 'user-agent': 'proxy' })
     let trailers = {}
     for (const stream of [down, up]) stream.on('error', () => {})

@@ -1,6 +1,6 @@
 import { randomInt } from 'node:crypto'
 import { connect } from 'node:net'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { packFrames } from '../../../src/consensus/index.js'
 import { silentLogger } from '../../../src/kernel/index.js'

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t, { type Test } from 'tap'
 import { diskSpaceHealth, mountPoint } from '../../../plugins/cluster/disk-space.js'
 import { type ActuatorOptions, actuatorRoutes } from '../../../plugins/rest/actuator/actuator.js'

@@ -122,7 +122,7 @@ t.test('pipelined requests are served in turns', async t => {
   await authenticate()
   await untilWaiting(1)
   t.ok(served.length <= 5)
-  for (let remaining = 32 - served.length; remaining > 0; ) {
+  for (let remaining = 32 - served.length; remaining > 0;) {
     await untilWaiting(1)
     const { length } = await iterate()
     t.ok(length >= 1 && length <= 5)

@@ -10,14 +10,14 @@ import type { StoreMarker } from '../../../plugins/rocksdb/store-marker.js'
 import { ProbeCache, verifyBinding } from '../../../plugins/rocksdb/verify-binding.js'
 import { temporaryDirectory } from './support/state-stores.js'
 
-const NODE_20: Runtime = {
-  nodeVersion: '20.20.2',
+const RUNTIME: Runtime = {
+  nodeVersion: '26.15.1',
   platform: 'linux',
   arch: 'x64',
   libc: 'glibc',
-  cpuModel: 'a CPU'
+  cpuModel: 'a CPU',
+  preloaded: []
 }
-const NODE_24: Runtime = { ...NODE_20, nodeVersion: '24.21.0' }
 
 const VERSIONS: Readonly<Record<string, readonly [version: string, engineVersion: string]>> = {
   rocksdb: ['5.2.1', '6.17.3'],
@@ -55,7 +55,6 @@ function markerOf(name: string, overrides: Partial<StoreMarker> = {}): StoreMark
 interface World {
   readonly setting?: string
   readonly marker?: StoreMarker
-  readonly runtime?: Runtime
   /** Bindings whose probe fails for a reason that may pass. */
   readonly failing?: readonly string[]
   readonly missing?: readonly string[]
@@ -66,7 +65,6 @@ interface World {
 function choose({
   setting = 'auto',
   marker,
-  runtime = NODE_24,
   failing = [],
   missing = [],
   broken = {},
@@ -76,7 +74,7 @@ function choose({
     directory: '/data/state',
     setting,
     marker,
-    runtime,
+    runtime: RUNTIME,
     find: ({ name }: Binding) =>
       missing.includes(name)
         ? undefined
@@ -96,23 +94,24 @@ t.test('one of the installed bindings is chosen', async t => {
   await t.test(
     'the first working binding is chosen, and the reasons for skipping the others are reported',
     async t => {
-      t.equal(await chosen({}), 'rocksdb')
-      t.equal(await chosen({ broken: { rocksdb: 'it aborts' } }), 'harperfast')
+      t.equal(await chosen({}), 'harperfast')
+      t.equal(await chosen({ broken: { harperfast: 'glibc is too old' } }), 'rocksdb')
       const choice = await choose({ broken: { rocksdb: 'it aborts', harperfast: 'glibc is too old' } })
       t.equal(choice.installed.binding.name, 'classic-level')
-      t.strictSame(choice.skipped, ['rocksdb: it aborts', 'harperfast: glibc is too old'])
+      t.strictSame(choice.skipped, ['harperfast: glibc is too old', 'rocksdb: it aborts'])
     }
   )
 
   await t.test('a LevelDB store is not created where RocksDB could run', async t => {
     const broken = { rocksdb: 'it aborts' }
     await t.rejects(choose({ broken, missing: ['harperfast'] }), {
-      message: /"npm ci".*engine=classic-level\. No state store was created.*rocksdb-js is not installed\)$/
+      message:
+        /"npm ci".*engine=classic-level\. No state store was created.*rocksdb-js is not installed; rocksdb: it aborts\)$/
     })
     await t.rejects(choose({ broken, failing: ['harperfast'] }), {
       message: /No state store.*probe failed/
     })
-    await t.rejects(choose({ runtime: NODE_20, missing: ['rocksdb', 'harperfast'] }), {
+    await t.rejects(choose({ missing: ['rocksdb', 'harperfast'] }), {
       message: /the package rocksdb is not installed/
     })
     t.equal(await chosen({ broken, missing: ['harperfast'], setting: 'classic-level' }), 'classic-level')
@@ -120,13 +119,6 @@ t.test('one of the installed bindings is chosen', async t => {
       await chosen({ broken, missing: ['harperfast'], marker: markerOf('classic-level') }),
       'classic-level'
     )
-  })
-
-  await t.test('a missing package that does not support this Node version does not count', async t => {
-    for (const nodeVersion of ['20.20.2', '22.17.1', '23.11.0']) {
-      const world = { runtime: { ...NODE_20, nodeVersion }, broken: { rocksdb: 'it aborts' } }
-      t.equal(await chosen({ ...world, missing: ['harperfast'] }), 'classic-level', nodeVersion)
-    }
   })
 
   await t.test('the binding that wrote the directory is tried first', async t => {
@@ -139,11 +131,11 @@ t.test('one of the installed bindings is chosen', async t => {
       t.equal(await chosen({ marker: markerOf('rocksdb'), broken: { rocksdb: 'it aborts' } }), 'harperfast')
       await t.rejects(choose({ marker: markerOf('harperfast'), missing: ['harperfast'] }), {
         message:
-          /^No storage engine can open \/data\/state\. .*written by harperfast 2\.15\.0, and this is Node 24.*rocksdb 5\.2\.1 \(RocksDB 6\.17\.3\) is older than the RocksDB 11\.13\.2 that wrote.*classic-level 3\.0\.0 \(LevelDB 1\.20\) would destroy data written by harperfast/
+          /^No storage engine can open \/data\/state\. .*written by harperfast 2\.15\.0, and this is Node 26.*rocksdb 5\.2\.1 \(RocksDB 6\.17\.3\) is older than the RocksDB 11\.13\.2 that wrote.*classic-level 3\.0\.0 \(LevelDB 1\.20\) would destroy data written by harperfast/
       })
       await t.rejects(choose({ marker: markerOf('classic-level'), missing: ['classic-level'] }), {
         message:
-          /would destroy data written by classic-level 3\.0\.0.*run a Node version that classic-level supports/
+          /would destroy data written by classic-level 3\.0\.0.*Run the release of Myelin that wrote it/
       })
       await t.rejects(choose({ marker: markerOf('rocksdb'), setting: 'classic-level' }), {
         message: /would destroy/
@@ -178,29 +170,32 @@ t.test('one of the installed bindings is chosen', async t => {
       t.equal(await chosen({ setting: 'classic-level' }), 'classic-level')
       await t.rejects(choose({ setting: 'rocksdb', broken: { rocksdb: 'it aborts' } }), {
         message:
-          'myelin.storage.engine=rocksdb does not work with Node 24.21.0 on linux-x64 (glibc) (rocksdb: it aborts). Set myelin.storage.engine=auto, or run a Node version that this engine supports'
+          'myelin.storage.engine=rocksdb does not work with Node 26.15.1 on linux-x64 (glibc) (rocksdb: it aborts). Set myelin.storage.engine=auto'
       })
       await t.rejects(choose({ setting: 'harperfast', missing: ['harperfast'] }), {
         message: /is not installed/
       })
       await t.rejects(choose({ setting: 'lmdb' }), {
         message:
-          'myelin.storage.engine=lmdb is not a known engine: use one of auto, rocksdb, harperfast, classic-level'
+          'myelin.storage.engine=lmdb is not a known engine: use one of auto, harperfast, rocksdb, classic-level'
       })
     }
   )
 
   await t.test('when no binding works, the error lists each reason and what to install', async t => {
-    await t.rejects(choose({ missing: ['rocksdb', 'classic-level'], broken: { harperfast: 'it aborts' } }), {
-      message: /^No storage engine works with Node 24.*it requires Node <22; harperfast: it aborts.*"npm ci"/
-    })
+    await t.rejects(
+      choose({ missing: ['classic-level'], broken: { harperfast: 'it aborts', rocksdb: 'no binary' } }),
+      {
+        message: /^No storage engine works with Node 26.*harperfast: it aborts; rocksdb: no binary.*"npm ci"/
+      }
+    )
   })
 })
 
 t.test('bindings are verified before use', async t => {
-  const verify = async (name: string, runtime: Runtime, overrides: Partial<InstalledBinding> = {}) => {
+  const verify = async (name: string, runtime: Runtime) => {
     let probes = 0
-    const result = await verifyBinding(installed(name, overrides), runtime, {
+    const result = await verifyBinding(installed(name), runtime, {
       find: async () => undefined,
       store: async () => {},
       probe: async () => {
@@ -211,27 +206,17 @@ t.test('bindings are verified before use', async t => {
     return [result.works, probes]
   }
 
-  await t.test(
-    'the prebuilt rocksdb binary is accepted on Node 20 and rejected on 22 and later, without a probe',
-    async t => {
-      t.strictSame(await verify('rocksdb', NODE_20), [true, 0])
-      for (const nodeVersion of ['22.1.0', '24.21.0', '26.0.0']) {
-        t.strictSame(await verify('rocksdb', { ...NODE_20, nodeVersion }), [false, 0])
-      }
-    }
-  )
+  const jemalloc = { ...RUNTIME, preloaded: ['/usr/lib/libjemalloc.so.2'] }
 
-  await t.test('harperfast is probed only on the Node versions that it supports', async t => {
-    t.strictSame(await verify('harperfast', { ...NODE_20, nodeVersion: '22.17.1' }), [false, 0])
-    t.strictSame(await verify('harperfast', NODE_24), [true, 1])
+  await t.test('with glibc and a preloaded allocator, rocksdb is rejected without a probe', async t => {
+    t.strictSame(await verify('rocksdb', jemalloc), [false, 0])
   })
 
-  await t.test('all other bindings are probed', async t => {
-    t.strictSame(await verify('rocksdb', NODE_24, { isPrebuilt: false }), [true, 1])
-    t.strictSame(await verify('rocksdb', { ...NODE_20, libc: 'musl' }), [true, 1])
-    t.strictSame(await verify('rocksdb', { ...NODE_20, arch: 'arm64' }), [true, 1])
-    t.strictSame(await verify('rocksdb', { ...NODE_20, nodeVersion: '21.7.0' }), [true, 1])
-    t.strictSame(await verify('classic-level', NODE_20), [true, 1])
+  await t.test('in all other cases, a binding is probed', async t => {
+    for (const { name } of BINDINGS) t.strictSame(await verify(name, RUNTIME), [true, 1])
+    t.strictSame(await verify('rocksdb', { ...RUNTIME, preloaded: ['libeatmydata.so'] }), [true, 1])
+    t.strictSame(await verify('rocksdb', { ...jemalloc, libc: 'musl' }), [true, 1])
+    t.strictSame(await verify('harperfast', jemalloc), [true, 1])
   })
 })
 
@@ -240,34 +225,38 @@ t.test('probe results are cached', async t => {
   const works: ProbeResult = { works: true, isFinal: true }
   const crashes: ProbeResult = { works: false, why: 'it crashed the probe with SIGILL', isFinal: true }
 
-  await t.test('a result applies only to the same Node version, CPU and package', async t => {
-    const cache = new ProbeCache(file, NODE_24)
-    await cache.store(installed('harperfast'), works)
-    await cache.store(installed('rocksdb'), crashes)
-    t.strictSame(await new ProbeCache(file, NODE_24).find(installed('harperfast')), works)
-    t.strictSame(await cache.find(installed('rocksdb')), crashes)
-    t.equal(await cache.find(installed('rocksdb', { version: '5.2.2' })), undefined)
-    t.equal(await cache.find(installed('rocksdb', { isPrebuilt: false })), undefined)
-    for (const change of [
-      { nodeVersion: '24.22.0' },
-      { arch: 'arm64' },
-      { libc: 'musl' },
-      { cpuModel: 'old' }
-    ]) {
-      const elsewhere = new ProbeCache(file, { ...NODE_24, ...change } as Runtime)
-      t.equal(await elsewhere.find(installed('harperfast')), undefined)
+  await t.test(
+    'a result applies only to the same Node version, CPU, preloaded libraries and package',
+    async t => {
+      const cache = new ProbeCache(file, RUNTIME)
+      await cache.store(installed('harperfast'), works)
+      await cache.store(installed('rocksdb'), crashes)
+      t.strictSame(await new ProbeCache(file, RUNTIME).find(installed('harperfast')), works)
+      t.strictSame(await cache.find(installed('rocksdb')), crashes)
+      t.equal(await cache.find(installed('rocksdb', { version: '5.2.2' })), undefined)
+      t.equal(await cache.find(installed('rocksdb', { isPrebuilt: false })), undefined)
+      for (const change of [
+        { nodeVersion: '26.16.0' },
+        { arch: 'arm64' },
+        { libc: 'musl' },
+        { cpuModel: 'old' },
+        { preloaded: ['libhoard.so'] }
+      ]) {
+        const elsewhere = new ProbeCache(file, { ...RUNTIME, ...change } as Runtime)
+        t.equal(await elsewhere.find(installed('harperfast')), undefined)
+      }
     }
-  })
+  )
 
   await t.test('a result that may change is not cached', async t => {
-    const cache = new ProbeCache(file, NODE_20)
+    const cache = new ProbeCache(file, { ...RUNTIME, cpuModel: 'another CPU' })
     await cache.store(installed('harperfast'), { works: false, why: 'no space left', isFinal: false })
     t.equal(await cache.find(installed('harperfast')), undefined)
   })
 
   await t.test('the number of cached results is limited', async t => {
     for (let i = 0; i < 40; i++) {
-      await new ProbeCache(file, { ...NODE_20, nodeVersion: `20.0.${i}` }).store(installed('rocksdb'), works)
+      await new ProbeCache(file, { ...RUNTIME, nodeVersion: `26.0.${i}` }).store(installed('rocksdb'), works)
     }
     t.equal(Object.keys(JSON.parse(await readFile(file, 'utf8')) as object).length, 32)
   })
@@ -275,7 +264,7 @@ t.test('probe results are cached', async t => {
   await t.test('an unreadable cache file is treated as empty', async t => {
     for (const text of ['{', 'null', '7']) {
       await writeFile(file, text)
-      const cache = new ProbeCache(file, NODE_20)
+      const cache = new ProbeCache(file, RUNTIME)
       t.equal(await cache.find(installed('rocksdb')), undefined)
       await cache.store(installed('rocksdb'), works)
       t.strictSame(await cache.find(installed('rocksdb')), works)
@@ -285,7 +274,7 @@ t.test('probe results are cached', async t => {
   await t.test('an unwritable cache file merely causes another probe', async t => {
     const inTheWay = join(await temporaryDirectory(t), 'file')
     await writeFile(inTheWay, '')
-    const cache = new ProbeCache(join(inTheWay, 'bindings.json'), NODE_20)
+    const cache = new ProbeCache(join(inTheWay, 'bindings.json'), RUNTIME)
     await cache.store(installed('rocksdb'), works)
     t.equal(await cache.find(installed('rocksdb')), undefined)
   })

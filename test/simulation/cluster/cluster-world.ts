@@ -23,8 +23,7 @@ const BUGS = ['TypeError', 'RangeError', 'ReferenceError', 'AssertionError']
 
 /** The result of a request. If it has neither `value` nor `error`, the process stopped before it responded. */
 export type RequestResult<T> =
-  | { readonly isOk: true; readonly value: T }
-  | { readonly isOk: false; readonly error?: unknown }
+  { readonly isOk: true; readonly value: T } | { readonly isOk: false; readonly error?: unknown }
 
 /** The two ends of a state transfer. */
 export interface Transfer {

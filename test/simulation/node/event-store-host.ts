@@ -143,7 +143,7 @@ class EventStoreHost implements Host {
     const reader = new ValueReader()
     const values: LoggedValue[] = []
     let cursor = this.#contextOf(group).state.segments.cursor(from)
-    for (let attempt = 0; values.length < length - from && attempt < READ_ATTEMPTS_MAX; ) {
+    for (let attempt = 0; values.length < length - from && attempt < READ_ATTEMPTS_MAX;) {
       const { events } = await cursor.next(
         Math.min(RUN_EVENTS_MAX, length - from - values.length),
         RUN_BYTES_MAX

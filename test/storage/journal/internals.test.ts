@@ -1,6 +1,6 @@
 import { rejects } from 'node:assert'
 import { crc32 } from 'node:zlib'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { type FileSystem, type OpenFile, StorageFullError } from '../../../src/storage/index.js'
 import { BlockWriter, encodedBytesMax } from '../../../src/storage/journal/block-format.js'

@@ -321,7 +321,7 @@ t.test('a full disk rejects appends without losing data, and appends resume once
   const { journal, fatal } = attached(fs, { fileBytes: 100_000, reserveBytes: 50_000 })
   await journal.open(NO_CHECKPOINTS)
   let stored = 0
-  for (let refused = 0; refused < 3; ) {
+  for (let refused = 0; refused < 3;) {
     try {
       await journal.append([append(1, [entry(stored + 1, 1, 10_000)])])
       stored++

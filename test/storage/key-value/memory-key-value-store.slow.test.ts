@@ -1,5 +1,5 @@
 import assert from 'node:assert'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t, { type Test } from 'tap'
 import { MemoryKeyValueStore } from '../../../src/storage/index.js'
 import { type SuiteTest, testKeyValueStore } from '../../../src/storage/testing.js'

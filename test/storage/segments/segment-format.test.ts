@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { BLOCK_BYTES, BlockIndex } from '../../../src/storage/segments/format/block-index.js'
 import { crc32Of4Bytes, crc32Of8Bytes } from '../../../src/storage/segments/format/checksums.js'

@@ -1,5 +1,5 @@
 import assert from 'node:assert'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { okTrailers, responseHeaders } from '../../../src/wire/http2/grpc/response-headers.js'
 import { EncoderTable, encodeLiteralFields } from '../../../src/wire/http2/hpack/encoder-table.js'

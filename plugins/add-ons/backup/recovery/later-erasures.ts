@@ -86,7 +86,7 @@ async function withCurrentEvents(
   await store.read(async ({ segments }) => {
     const cursor = segments.cursor(from)
     try {
-      for (let token = from; token < to; ) {
+      for (let token = from; token < to;) {
         const { firstToken, events } = await cursor.next(to - token, BYTES_PER_READ)
         if (firstToken !== token || events.length === 0)
           throw new Error(`Retention has just deleted event ${token} of context ${store.name}. Try again`)

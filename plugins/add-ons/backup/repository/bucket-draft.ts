@@ -92,7 +92,7 @@ export class BucketDraft implements BackupDraft {
       bytes = 0
     }
     for await (const chunk of chunks) {
-      for (let at = 0; at < chunk.length; ) {
+      for (let at = 0; at < chunk.length;) {
         buffer ??=
           this.#uploads.length < TRANSFERS_MAX
             ? Buffer.allocUnsafe(BLOCK_BYTES)

@@ -102,7 +102,7 @@ async function survey(client: AdminClient, path: string, context: string) {
 
 /** Returns the members and the copies that still have keys from before a context's newest rotation. */
 async function findLeftovers(client: AdminClient, context: string) {
-  for (let before: number | undefined; ; ) {
+  for (let before: number | undefined; ;) {
     const list = await fetchErasures(client, context, { before, limit: 1000 })
     const erasure = list.erasures.find(({ kind }) => kind === 'rotation')
     if (erasure !== undefined) {

@@ -86,7 +86,7 @@ export class RowSorter {
     const lowest = Number.MIN_SAFE_INTEGER
     const start = options.isThorough ? lowest : Math.max(lowest, this.order.known.max - RECENT_INDEXES)
     let deadlineMs: number | undefined
-    for (let isLastTry = options.ignoresProblems === true; ; ) {
+    for (let isLastTry = options.ignoresProblems === true; ;) {
       const before = this.order.length
       const { problems, hasOverflowed } = await this.#search(start, options)
       if (problems.count === 0) {
@@ -131,7 +131,7 @@ export class RowSorter {
 
   /** Places a row, and then the later events of its aggregate that have waited for it. */
   #place(first: number, isSkipped: boolean, successors: Map<number, number>): void {
-    for (let index: number | undefined = first; index !== undefined; ) {
+    for (let index: number | undefined = first; index !== undefined;) {
       if (isSkipped) {
         this.order.known.add(index)
         this.#skipped.add(index)
@@ -160,7 +160,7 @@ export class RowSorter {
 
   async *#unknownRows(start: number): AsyncGenerator<RowKey[]> {
     const { pageRowsMax } = this.limits
-    for (let next = start; next <= Number.MAX_SAFE_INTEGER; ) {
+    for (let next = start; next <= Number.MAX_SAFE_INTEGER;) {
       const holes = this.order.known.holes(next, pageRowsMax)
       const keys = (await this.#areEmptyByCount(holes)) ? [] : await this.table.keysIn(holes, pageRowsMax)
       next = 1 + (keys.length === pageRowsMax ? keys.at(-1)!.index : holes.at(-1)![1])

@@ -54,7 +54,7 @@ export class TableLog implements EventLog {
       page?.catch(() => {})
       return page
     }
-    for (let token = from, page = readAhead(from); page !== undefined; ) {
+    for (let token = from, page = readAhead(from); page !== undefined;) {
       const { indexes, rows } = await page
       page = readAhead(token + rows.length)
       const events: LogEvent[] = []

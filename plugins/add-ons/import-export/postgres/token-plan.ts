@@ -1,6 +1,6 @@
 /** Decides how the tokens of event processors change in a switch-over, and what prevents that. It reads and writes nothing. */
 import { counted } from '../../../../src/cli/progress.js'
-import { formatList, groupBy } from '../../../../src/kernel/index.js'
+import { formatList } from '../../../../src/kernel/index.js'
 import type { Destination, History } from './kept-tokens.js'
 import type { RowOrder } from './row-order.js'
 import {
@@ -140,7 +140,7 @@ function findUnevenProcessors(entries: readonly TokenEntry[], changes: readonly 
   const converted = new Map(
     changes.filter(({ token }) => VERSION_5_CLASS.test(token.type)).map(({ entry, token }) => [entry, token])
   )
-  const processors = groupBy(
+  const processors = Map.groupBy(
     entries.filter(({ table }) => table.claim !== undefined),
     ({ table, processor }) => JSON.stringify([table.oid, processor])
   )
@@ -266,7 +266,7 @@ function nameOf(position: Position): string {
 
 /** Returns one line for all segments of a processor that have the same outcome. */
 function describe(outcomes: readonly { entry: TokenEntry; text: string }[]): string[] {
-  const groups = groupBy(outcomes, ({ entry, text }) =>
+  const groups = Map.groupBy(outcomes, ({ entry, text }) =>
     JSON.stringify([entry.table.oid, entry.processor, text])
   )
   return [...groups.values()].map(group => {

@@ -194,7 +194,7 @@ export class AdminClient {
     { part, fileName }: { part: string; fileName: string }
   ): Promise<void> {
     const form = new FormData()
-    form.set(part, new Blob([content]), fileName)
+    form.set(part, new Blob([content as Buffer<ArrayBuffer>]), fileName)
     const encoded = new Response(form)
     const headers = { 'Content-Type': encoded.headers.get('Content-Type')! }
     const body = Buffer.from(await encoded.arrayBuffer())

@@ -1,5 +1,4 @@
 import { CONVERSION_RISKS, type ContextJson, type CreateContextBody } from '../../../api/index.js'
-import { groupBy } from '../../../kernel/index.js'
 import type { AdminCommand } from '../../cli-command.js'
 import type { AdminClient } from './admin-client.js'
 import {
@@ -163,7 +162,7 @@ async function conversionWarning(client: AdminClient, context: string): Promise<
 function describeApplications(clients: readonly ConnectedClient[], context: string): string {
   const connected = clients.filter(client => client.context === context)
   if (connected.length === 0) return `No application is connected to ${context} at the moment.`
-  const rows = [...groupBy(connected, ({ componentName }) => componentName)]
+  const rows = [...Map.groupBy(connected, ({ componentName }) => componentName)]
     .sort(byName(([name]) => name))
     .map(([name, instances]) => [
       name,

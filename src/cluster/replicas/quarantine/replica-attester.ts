@@ -105,7 +105,7 @@ export class ReplicaAttester {
       if (lost !== undefined)
         throw new PlaceholderError(`it has only a placeholder for the event with token ${lost}`)
     }
-    for (let token = Math.max(from, segments.firstToken); token < to; ) {
+    for (let token = Math.max(from, segments.firstToken); token < to;) {
       const summary = summaries.find(({ segment, nextToken }) => segment <= token && token < nextToken)
       if (summary === undefined || segments.retention.isOffloaded(summary.segment))
         throw new Error(`it has no intact file containing token ${token}`)

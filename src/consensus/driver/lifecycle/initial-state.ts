@@ -168,7 +168,7 @@ async function scanLog(
   const last = log.lastIndex(group)
   const confEntries: Entry[] = []
   let cachedEntries: Entry[] | undefined = []
-  for (let next = Math.max(applied + 1, log.firstIndex(group)); next <= last; ) {
+  for (let next = Math.max(applied + 1, log.firstIndex(group)); next <= last;) {
     const entries = await log.entries(group, next, last, limits.loadBytesMax)
     if (entries.length === 0) break
     history.extend(entries)

@@ -37,7 +37,7 @@ export class RecoveredLog {
 
   /** Yields the state machine's entries in [from, to], skipping configuration changes and empty entries. */
   async *entries(group: number, from: Index, to: Index): AsyncGenerator<CommittedEntry> {
-    for (let next = from; next <= to; ) {
+    for (let next = from; next <= to;) {
       const entries = await this.log.entries(group, next, to, READ_BYTES)
       if (entries.length === 0) return
       for (const { kind, data, index, term } of entries) {

@@ -80,7 +80,7 @@ function continueScan(scan: ReturnType<typeof newScan>, frames: Buffer, budget: 
   const events = new EventScanner(frames)
   const last = frameOffsets.at(-1)
   let offset = last === undefined ? 0 : last + FRAME_HEADER_BYTES + frames.readUInt32BE(last)
-  for (let spent = 0; frameOffsets.length < count && spent < budget; ) {
+  for (let spent = 0; frameOffsets.length < count && spent < budget;) {
     const start = offset + FRAME_HEADER_BYTES
     const end = start + frames.readUInt32BE(offset)
     const head = isClassic(frames, start, end)

@@ -79,7 +79,7 @@ export class StoredIndex {
   async *aggregateIds(idsPerSlice: number): AsyncGenerator<string[]> {
     const bucket = bucketForContext(KeyKind.highestSequence, this.options.keySpace)
     const lt = prefixEnd(bucket)
-    for (let gte = bucket; ; ) {
+    for (let gte = bucket; ;) {
       const keys = await listKeys(this.options.store, { gte, lt, limit: idsPerSlice })
       if (keys.length === 0) return
       gte = Buffer.concat([keys.at(-1)!, Buffer.of(0)])

@@ -52,7 +52,7 @@ export function encodeKeyValue(key: Buffer, value: Buffer): Buffer {
 
 /** Decodes a concatenation of `encodeKeyValue` results, as views into `items`. Throws a RangeError if the last pair is truncated. */
 export function* decodeKeyValues(items: Buffer): Iterable<readonly [key: Buffer, value: Buffer]> {
-  for (let offset = 0; offset < items.length; ) {
+  for (let offset = 0; offset < items.length;) {
     const keyEnd = offset + ITEM_HEADER_BYTES + items.readUInt32BE(offset)
     const end = keyEnd + items.readUInt32BE(offset + 4)
     if (end > items.length) throw new RangeError('A key-value pair extends beyond the end of its buffer')

@@ -57,7 +57,7 @@ export async function* readAggregateEvents(
   const count = slices.reduce((sum, slice) => sum + slice.to - slice.from, 0)
   const reader = count < REPLAY_EVENTS_MIN ? state.segments.cached : state.segments.jobs
   let countMax = EVENTS_PER_READ
-  for (let next = 0, expected = from; next < slices.length; ) {
+  for (let next = 0, expected = from; next < slices.length;) {
     const first = slices[next]!
     const sequence = first.run.firstSequence + first.from
     if (first.run.extent < state.segments.firstToken) {
@@ -105,7 +105,7 @@ function locate(slices: readonly RunSlice[], first: number, countMax: number) {
 /** Removes `count` events from the slices, starting with the slice at `first`. Returns the index of the first slice that is not empty. */
 function advance(slices: readonly RunSlice[], first: number, count: number): number {
   let next = first
-  for (let left = count; left > 0; ) {
+  for (let left = count; left > 0;) {
     const slice = slices[next]!
     const taken = Math.min(left, slice.to - slice.from)
     slice.from += taken

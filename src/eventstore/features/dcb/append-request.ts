@@ -64,7 +64,7 @@ export class AppendRequest {
   /** Reads further fields, for one time slice. Throws if one is malformed or would make the transaction exceed a limit. */
   readSlice(): void {
     let finished = 0
-    for (let cost = 0; finished < this.#unread.length && cost < APPEND_SLICE_COST; ) {
+    for (let cost = 0; finished < this.#unread.length && cost < APPEND_SLICE_COST;) {
       const reader = this.#unread[finished]!
       const start = reader.position
       this.#readField(reader)

@@ -240,7 +240,7 @@ async function areStoredAt(
   events: readonly Buffer[]
 ): Promise<boolean> {
   const cursor = segments.cursor(token)
-  for (let compared = 0; compared < events.length; ) {
+  for (let compared = 0; compared < events.length;) {
     const run = await cursor.next(events.length - compared, BYTES_PER_READ)
     for (const event of run.events) if (!isSameEvent(event, events[compared++]!)) return false
   }

@@ -185,7 +185,7 @@ export class DcbReads {
     const removeReader = store.addReader({ reader: `an application (${peer})` }, from)
     try {
       await awaitCatchUpBeforeStreaming(store, () => !caller.cancelled)
-      for (let next = from; !caller.cancelled; ) {
+      for (let next = from; !caller.cancelled;) {
         const head = store.lastToken() + 1
         if (next < head) {
           yield* this.#select({ from: next, criteria }, format, { head, caller, deleted: 'skip', open })

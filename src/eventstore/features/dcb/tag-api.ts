@@ -82,7 +82,7 @@ export class TagApi {
 
   /** Yields the retagged events from `from` until before `to`, with their current tags in `TaggedEvent` format. */
   async *retagged(from: number, to: number): AsyncIterable<{ token: number; tags: Buffer }> {
-    for (let next = from; next < to && this.hasChangesFrom(next); ) {
+    for (let next = from; next < to && this.hasChangesFrom(next);) {
       const page = await this.state.read(({ changes }) =>
         changes.retagged({ from: next, to, limit: RETAGGED_PER_PAGE })
       )

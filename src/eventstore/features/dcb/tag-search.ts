@@ -96,7 +96,7 @@ export class TagSearch {
   /** Returns the token of the last match. The index can only be read forward, so this visits every earlier match. */
   async last(from: number, to: number): Promise<number | undefined> {
     let token: number | undefined
-    for (let at = Math.max(from, this.scope.segments.firstToken); at < to; ) {
+    for (let at = Math.max(from, this.scope.segments.firstToken); at < to;) {
       const { found, next } = await this.#page({ from: at, to, limit: MATCHES_PER_PAGE })
       token = found.at(-1)?.token ?? token
       at = next
@@ -107,7 +107,7 @@ export class TagSearch {
   /** Returns the tokens of the first `count` matches. */
   async firstTokens(from: number, to: number, count: number): Promise<number[]> {
     const tokens: number[] = []
-    for (let at = from; at < to && tokens.length < count; ) {
+    for (let at = from; at < to && tokens.length < count;) {
       const { found, next } = await this.#page({ from: at, to, limit: count - tokens.length })
       tokens.push(...found.map(({ token }) => token))
       at = next
@@ -118,7 +118,7 @@ export class TagSearch {
   /** Returns the tokens of the last `count` matches before `to`. It steps back in ranges that grow while they have few matches. */
   async lastTokens(to: number, count: number): Promise<number[]> {
     const tokens: number[] = []
-    for (let end = to, span = MATCHES_PER_PAGE; end > 0 && tokens.length < count; ) {
+    for (let end = to, span = MATCHES_PER_PAGE; end > 0 && tokens.length < count;) {
       const found = await this.firstTokens(Math.max(0, end - span), end, MATCHES_PER_PAGE + 1)
       if (found.length > MATCHES_PER_PAGE) span /= 2
       else {
@@ -144,7 +144,7 @@ export class TagSearch {
     let delivered = 0
     let matched = 0
     let isEntity = this.usesCache
-    for (let at = from; at < to; ) {
+    for (let at = from; at < to;) {
       const all =
         this.criteria.length === 0 ? await segments.jobs.range(batchEncoding(format), at, to) : undefined
       if (all !== undefined) {
@@ -185,7 +185,7 @@ export class TagSearch {
   }
 
   async #firstMatch(from: number, to: number, prefetches = false): Promise<IndexMatch | undefined> {
-    for (let at = Math.max(from, this.scope.segments.firstToken); at < to; ) {
+    for (let at = Math.max(from, this.scope.segments.firstToken); at < to;) {
       const { found, next } = await this.#page({ from: at, to, limit: 1, prefetches })
       if (found[0] !== undefined) return found[0]
       at = next
@@ -240,7 +240,7 @@ export class TagSearch {
     const byTags = criteria.map(({ tags }) => ({ tags, names: [] }))
     const { found: candidates, next } = await new TagSearch(scope, byTags, slicer).#searchIndex(range)
     const found: IndexMatch[] = []
-    for (let read = 0; read < candidates.length; ) {
+    for (let read = 0; read < candidates.length;) {
       for (const { event } of await this.#read(candidates, read)) {
         if (matchesTerms(criteria, eventTerms(event))) found.push(candidates[read]!)
         read++
@@ -392,7 +392,7 @@ export async function findTagKeysByValue(
         `More than ${KEYS_MAX} tag keys have the value ${value}, so it does not identify an aggregate. Read its events by tag instead`
       )
   }
-  for (let at = Math.max(from, segments.firstToken); at < to; ) {
+  for (let at = Math.max(from, segments.firstToken); at < to;) {
     const source = index.sourceOf(at)
     try {
       if (source === undefined) {

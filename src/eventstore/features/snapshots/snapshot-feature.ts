@@ -145,7 +145,7 @@ export class SnapshotApi {
       const idBytes = ids.reduce((sum, { length }) => sum + 2 * length, 0)
       memory.charge(idBytes)
       for (const id of ids) {
-        for (let to = Number.MAX_SAFE_INTEGER; to >= 0; ) {
+        for (let to = Number.MAX_SAFE_INTEGER; to >= 0;) {
           const batch = await this.range(id, { from: 0, to, limit: 1 }).then(([found]) => {
             to = (found?.sequenceNumber ?? 0) - 1
             return found === undefined || isBlankSnapshot(found.event) ? [] : [found.event]

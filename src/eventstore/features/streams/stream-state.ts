@@ -75,7 +75,7 @@ export class StreamState implements FeatureState<number | undefined> {
   static async open(context: StateServices, generation = 0): Promise<StreamState> {
     const state = new StreamState(context, generation)
     if (generation === 0) return state
-    for (let gte: Buffer | undefined = Buffer.alloc(0); gte !== undefined; ) gte = await state.#loadPage(gte)
+    for (let gte: Buffer | undefined = Buffer.alloc(0); gte !== undefined;) gte = await state.#loadPage(gte)
     return state
   }
 

@@ -28,7 +28,7 @@ export async function checkSpaceToApply(
 ): Promise<void> {
   const { from, to, growthBytes } = transformation.extent
   let largestBytes = 0
-  for (let token = Math.max(from, segments.firstToken); token < to; ) {
+  for (let token = Math.max(from, segments.firstToken); token < to;) {
     const segment = segments.segmentOf(token)
     if (rewrittenSegmentBytesMax(segment, transformation) > FILE_BYTES_MAX)
       throw new ServerError(

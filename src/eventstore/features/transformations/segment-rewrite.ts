@@ -147,7 +147,7 @@ async function describeRewrite(
   [from, to]: TokenRange
 ): Promise<SegmentRewrite> {
   let lastChanged = from
-  for (let start = from; start < to; ) {
+  for (let start = from; start < to;) {
     const { changes, next } = await stored.changes(transformation, start, to)
     lastChanged = changes.at(-1)?.token ?? lastChanged
     start = next

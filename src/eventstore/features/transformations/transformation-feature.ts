@@ -173,7 +173,7 @@ export class TransformationApi {
     const { newest } = this.#state.saved
     throwIfServerError(checkPrecondition(newest, { id, lastSequence }))
     const { key } = this.store.fence
-    for (let from = newest!.extent.from; key !== '' && from < newest!.extent.to; ) {
+    for (let from = newest!.extent.from; key !== '' && from < newest!.extent.to;) {
       const page = await this.state.read(({ stored }) => stored.changes(newest!, from, newest!.extent.to))
       await Promise.all(page.changes.map(change => this.#interceptAgain(change, { id, lastSequence }, key)))
       from = page.next

@@ -118,7 +118,7 @@ export class TransformationWorker {
   async #deleteChanges(transformation: Transformation): Promise<void> {
     const { state, waiter } = this.#environment
     await this.#checkpoint()
-    for (let { from, to } = transformation.extent; from < to; ) {
+    for (let { from, to } = transformation.extent; from < to;) {
       await waiter.throttle()
       const { changes, next } = await state.stored.changes(transformation, from, to)
       await state.stored.deleteChanges(transformation, changes)

@@ -1,6 +1,5 @@
 import assert from 'node:assert'
 import { basename, dirname, join } from 'node:path'
-import { groupBy } from '../../../kernel/index.js'
 import { type DeletionEvidence, parseSegmentFileName, removeSegments } from '../../../storage/index.js'
 import type { ContextDefinition, CoreDeps } from '../../core/event-store-options.js'
 import {
@@ -135,7 +134,7 @@ export class DetachedReplicas {
       const replica = await this.findIn(directory, { reason, context })
       if (replica !== undefined) replicas.push(replica)
     }
-    return [...groupBy(replicas, ({ directory }) => directory).values()].map(([first]) => first!)
+    return [...Map.groupBy(replicas, ({ directory }) => directory).values()].map(([first]) => first!)
   }
 
   /** Lists the purgeable replicas of all contexts. */

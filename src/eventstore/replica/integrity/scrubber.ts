@@ -214,7 +214,7 @@ export class Scrubber {
     const isOpen = () =>
       !store.streamsEnded.aborted && !store.isBeingReplaced && !pass.cancellation.signal.aborted
     const what = `the files of ${store.name}`
-    for (let token = 0; isOpen() && token < store.state.segments.nextToken; ) {
+    for (let token = 0; isOpen() && token < store.state.segments.nextToken;) {
       const { state } = store
       const { segments } = state
       const segment = segments.segmentOf(Math.max(token, segments.firstToken))
@@ -241,7 +241,7 @@ export class Scrubber {
    * keep erased values on disk.
    */
   async #scrubStateStore(pass: Pass): Promise<void> {
-    for (let gte: Buffer | undefined = Buffer.of(0); gte !== undefined; ) {
+    for (let gte: Buffer | undefined = Buffer.of(0); gte !== undefined;) {
       const range: KeyRange = { gte, lt: Buffer.of(0xff), limit: KEYS_PER_READ }
       let bytes = 0
       gte = undefined

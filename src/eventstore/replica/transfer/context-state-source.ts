@@ -77,7 +77,7 @@ export class ContextStateSource implements StateSource {
     const file = await openIfExists(this.options.fs, path)
     if (file === undefined) throw deletedError(path)
     try {
-      for (let offset = from; offset < summary.fileLength; ) {
+      for (let offset = from; offset < summary.fileLength;) {
         this.#assertPinned()
         const bytes = Buffer.allocUnsafe(Math.min(CHUNK_BYTES, summary.fileLength - offset))
         const count = await this.options.readSlots.run(() => file.read(bytes, offset))

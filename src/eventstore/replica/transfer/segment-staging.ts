@@ -1,6 +1,5 @@
 import assert from 'node:assert'
 import { join } from 'node:path'
-import { getOrCreate } from '../../../kernel/index.js'
 import {
   findTransactionHeader,
   isSameSegment,
@@ -228,7 +227,7 @@ export class SegmentStaging {
   }
 
   #stagedFile(segment: number): StagedFile {
-    return getOrCreate(this.#staged, segment, () => ({ length: 0, verified: undefined, copied: 0 }))
+    return this.#staged.getOrInsertComputed(segment, () => ({ length: 0, verified: undefined, copied: 0 }))
   }
 
   async #openFile(segment: number): Promise<OpenFile> {

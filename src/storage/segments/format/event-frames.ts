@@ -34,7 +34,7 @@ export function frameCount(frames: Buffer): number | undefined {
 
 /** Yields a view of each event. Frame lengths are not validated, so pass only frames that this process has created or verified. */
 export function* iterateEvents(frames: Buffer): IterableIterator<Buffer> {
-  for (let offset = 0; offset < frames.length; ) {
+  for (let offset = 0; offset < frames.length;) {
     const start = offset + FRAME_HEADER_BYTES
     offset = start + readU32(frames, offset)
     yield frames.subarray(start, offset)

@@ -88,7 +88,7 @@ export class SegmentRewriter {
     const { path, dataLength, recordsCrc } = this.old
     const chain = new RunningChecksum()
     let neededBytes = RECORD_HEADER_BYTES
-    for (let position = 0; position < dataLength; ) {
+    for (let position = 0; position < dataLength;) {
       if (neededBytes > dataLength - position)
         throw corruptSegmentError(path, position, 'a record extends past the end of the data')
       const bytes = Buffer.allocUnsafe(Math.min(Math.max(CHUNK_BYTES, neededBytes), dataLength - position))

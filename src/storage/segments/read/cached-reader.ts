@@ -83,7 +83,7 @@ export class CachedReader {
   /** Caches the events of a new record, because the next command for their entity will read them. */
   appended(segment: Segment, position: number, { events, count }: TransactionRecord): void {
     if (!this.#isUsed || count > APPENDED_EVENTS_MAX) return
-    for (let at = 0; at < events.length; ) {
+    for (let at = 0; at < events.length;) {
       const event = new Uint8Array(
         events.buffer,
         events.byteOffset + at + FRAME_HEADER_BYTES,

@@ -139,7 +139,7 @@ export class JobReader {
     const groupEnds: number[] = []
     const dataEnds: number[] = []
     const segmentsMax = this.shared.openFiles.isFullyPinned ? 1 : SEGMENTS_PER_JOB_MAX
-    for (let i = 0; i < positions.length && segments.length < segmentsMax; ) {
+    for (let i = 0; i < positions.length && segments.length < segmentsMax;) {
       const segment = this.readableSegment(segmentTokens[i]!)
       if (segment === undefined || segment === segments.at(-1)) break
       const dataEnd = Math.min(segment.written, segment.dataLength)

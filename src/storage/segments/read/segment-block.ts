@@ -121,7 +121,7 @@ class BlockVerifier {
   }
 
   run(corruptRegions: readonly CorruptRegion[]): void {
-    for (let next = 0; this.#offset < this.bytes.length; ) {
+    for (let next = 0; this.#offset < this.bytes.length;) {
       if (
         next < corruptRegions.length &&
         corruptRegions[next]!.firstToken <= this.location.firstToken + this.#count

@@ -101,7 +101,7 @@ export class LocalRecordSource implements RecordSource {
   /** Locates the records with `firstToken` ≤ token < `nextToken`. Returns undefined unless this source has all of them. */
   async slices(firstToken: number, nextToken: number): Promise<FileSlice[] | undefined> {
     const slices: FileSlice[] = []
-    for (let token = firstToken; token < nextToken; ) {
+    for (let token = firstToken; token < nextToken;) {
       const file = await this.fileOf(token)
       if (file === undefined) return undefined
       const { dataLength, nextToken: end } = file.info
@@ -122,7 +122,7 @@ export async function* readIntactEvents(
 ): AsyncGenerator<IntactRun> {
   const limit = { position: Number.POSITIVE_INFINITY, token: to }
   // Each iteration reads one file of the source.
-  for (let token = from, before = -1; before < token && token < to; ) {
+  for (let token = from, before = -1; before < token && token < to;) {
     const first = token
     before = token
     const window = new ReadAheadBuffer((offset, length) => source.records(first, offset, length))

@@ -59,7 +59,7 @@ export async function* walkRecords(
   from: RecordBoundary,
   to: RecordBoundary
 ): AsyncGenerator<RecordSpan> {
-  for (let start = from; start.token < to.token; ) {
+  for (let start = from; start.token < to.token;) {
     const header = decodeHeaderForToken(await window.at(start.position, RECORD_HEADER_BYTES), start.token)
     const end = header && { position: start.position + header.length, token: start.token + header.count }
     const span =
@@ -102,7 +102,7 @@ export function mergeFrames(
   const record = Buffer.concat(copies.slice(0, 1), header.length)
   const all = [record, ...copies.slice(1).map(copy => copy.subarray(0, header.length))]
   const corrupt: CorruptFrames[] = []
-  for (let index = 0, offset = RECORD_HEADER_BYTES; index < header.count; ) {
+  for (let index = 0, offset = RECORD_HEADER_BYTES; index < header.count;) {
     const intact = all.find(copy => verifyFrame(copy, offset))
     if (intact === undefined) {
       const { end, following } = nextIntactFrame(all, offset, header.count - index)
@@ -165,7 +165,7 @@ async function nextBoundary(
   after: RecordBoundary,
   to: RecordBoundary
 ): Promise<RecordBoundary> {
-  for (let position = after.position + 1; position < to.position; ) {
+  for (let position = after.position + 1; position < to.position;) {
     const bytes = await window.at(position, Math.min(WINDOW_BYTES, to.position - position))
     const last = bytes.length - RECORD_HEADER_BYTES
     if (last < 0) break

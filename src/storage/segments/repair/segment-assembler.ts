@@ -247,7 +247,7 @@ export class SegmentAssembler {
   async #lengthOfRecords(from: number, to: number): Promise<number | undefined> {
     let length = 0
     let token = from
-    for (let before = -1; before < token && token < to; ) {
+    for (let before = -1; before < token && token < to;) {
       before = token
       for (const source of this.options.sources) {
         let bytes = await source.records(token, 0, RECORD_READ_BYTES_MAX)

@@ -207,7 +207,7 @@ export class MessageDeframer {
     const first = this.#chunks[0]!
     if (first.length >= this.#neededBytes) return first
     const joined = Buffer.allocUnsafeSlow(this.#neededBytes)
-    for (let length = 0; length < joined.length; ) {
+    for (let length = 0; length < joined.length;) {
       const chunk = this.#chunks[0]!
       const copied = chunk.copy(joined, length)
       length += copied

@@ -23,7 +23,7 @@ interface Phase {
 
 function settle(environment: Environment, ids: readonly MemberId[]): string | undefined {
   const phases = phasesOf(environment)
-  for (let hasWorked = true; hasWorked; ) {
+  for (let hasWorked = true; hasWorked;) {
     hasWorked = false
     for (const phase of phases) {
       for (const id of ids) {

@@ -68,7 +68,7 @@ for (const [kind, entity] of Object.entries(ENTITIES))
         for (const batch of range(kind === 'tag' ? 50 : 1))
           await Promise.all(range(100).map(i => schedule('d', `${batch}/${i}`, '2h')))
         const pages: string[][] = []
-        for (let after: string | undefined = ''; after !== undefined; ) {
+        for (let after: string | undefined = ''; after !== undefined;) {
           const page: SchedulesJson = await get(`scheduled-events?after=${after}`, 'c')
           pages.push(page.events.map(({ token }) => token))
           after = page.next || undefined

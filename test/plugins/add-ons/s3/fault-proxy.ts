@@ -13,12 +13,7 @@ import type { Test } from 'tap'
  * * An object is the response, and the server never sees the request.
  */
 export type Fault =
-  | 'cut'
-  | 'corrupt'
-  | 'delay'
-  | 'hang'
-  | 'trickle'
-  | { readonly status: number; readonly body: string }
+  'cut' | 'corrupt' | 'delay' | 'hang' | 'trickle' | { readonly status: number; readonly body: string }
 
 export function s3Error(status: number, code: string, message = code): Fault {
   return { status, body: `<Error><Code>${code}</Code><Message>${message}</Message></Error>` }

@@ -231,7 +231,7 @@ t.test(
   'the evaluator of persistent streams stops after one idle minute, and none starts after shutdown',
   async t => {
     const clock = new ManualClock()
-    // With the lowest memory limit, even an idle process of Node.js 24 is too large to be reused.
+    // With the lowest memory limit, even an idle process is too large to be reused.
     const limits = { ...LIMITS, rssBytesMax: 2 ** 28, evaluatorsMax: 1, stepTimeoutMs: 60_000 }
     const selector = new PooledEventSelector(limits, clock)
     t.teardown(() => selector.stop())

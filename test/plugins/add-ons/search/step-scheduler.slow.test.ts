@@ -21,7 +21,7 @@ class Simulation {
   async step(owner: string, costMs: number): Promise<number> {
     const [context, caller] = owner.split('/') as [string, string]
     const startMs = this.#clock.monotonicMs()
-    for (let level = 0; ; ) {
+    for (let level = 0; ;) {
       const slot = await this.scheduler.acquire({ context, caller }, CLASS_ENDS_MS[level]![0])
       this.#count(context, 1)
       let spentMs = 0

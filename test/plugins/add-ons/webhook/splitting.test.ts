@@ -90,7 +90,7 @@ t.test('an outage between two halves loses and repeats no event', async t => {
     positions => (++requests % 3 === 0 ? 503 : positions.length > 2 ? 400 : 200),
     ['Odd']
   )
-  for (let isDone = false; !isDone; )
+  for (let isDone = false; !isDone;)
     isDone = await deliver(range(0, 30)).then(
       () => true,
       () => false

@@ -110,7 +110,7 @@ async function checkRestored(server: Server, { context, folder, machine }: Sourc
     await store.caughtUp()
     const cursor = store.state.segments.cursor(store.firstToken())
     const served: Buffer[] = []
-    for (let batch = await cursor.next(1000, 2 ** 20); batch.events.length > 0; ) {
+    for (let batch = await cursor.next(1000, 2 ** 20); batch.events.length > 0;) {
       served.push(...batch.events)
       batch = await cursor.next(1000, 2 ** 20)
     }

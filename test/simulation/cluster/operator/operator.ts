@@ -75,7 +75,7 @@ export class Operator {
     const incidents = INCIDENTS.filter(([trigger]) => world.has(trigger))
     const incidentChance = incidents.some(([trigger]) => world.config.emphasized.has(trigger)) ? 0.15 : 0.06
     if (world.has('deletion') && world.has('earlyDeletion')) await startDeletion(this.console)
-    for (let leftMs = world.config.steps * STEP_MS; leftMs > 0 && !world.isForked; ) {
+    for (let leftMs = world.config.steps * STEP_MS; leftMs > 0 && !world.isForked;) {
       const startMs = world.clock.now
       await world.sleep(between(random, 0, 3000))
       const metadata = world.mostUpToDate?.metadata

@@ -114,7 +114,7 @@ export class FinalAudit {
     const result = await world.request(server, async () => {
       await store.caughtUp()
       const cursor = store.state.segments.cursor(store.firstToken())
-      for (let next = 0; ; ) {
+      for (let next = 0; ;) {
         const { firstToken, events } = await cursor.next(1000, 1024 * 1024)
         if (events.length === 0) return cursor.close()
         checkNoSkip(server.name, history, next, firstToken)

@@ -1,6 +1,6 @@
 import assert from 'node:assert'
 import { gzipSync } from 'node:zlib'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { AdmissionControl, unlimitedReservation } from '../../../../src/kernel/index.js'
 import type { GrpcStatusError } from '../../../../src/wire/grpc/index.js'

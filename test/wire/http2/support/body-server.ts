@@ -62,7 +62,7 @@ export async function serveBodies(t: Test, options: ConnectionOptions): Promise<
       bodyHandler,
       options
     )
-    socket.on('data', chunk => connection.receive(chunk))
+    socket.on('data', (chunk: Buffer) => connection.receive(chunk))
     socket.on('error', () => {})
     socket.on('close', () => {
       sockets.delete(socket)

@@ -64,7 +64,7 @@ export class FakeSocket implements ByteSink {
   frames(): SentFrame[] {
     const frames: SentFrame[] = []
     const bytes = this.bytes()
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const end = at + 9 + bytes.readUIntBE(at, 3)
       frames.push({
         type: bytes[at + 3]!,

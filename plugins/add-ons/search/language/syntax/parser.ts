@@ -198,7 +198,7 @@ function precedenceOf({ kind, text }: Token): number {
 /** Splits a query into tokens. The last token always has kind `end`. */
 function tokenize(query: string): Token[] {
   const tokens: Token[] = []
-  for (let at = 0; at < query.length; ) {
+  for (let at = 0; at < query.length;) {
     if (/\s/.test(query[at]!)) at++
     else {
       const token = tokenAt(query, at)

@@ -117,7 +117,7 @@ export function mergeMatches(
 ): readonly IndexMatch[] {
   if (second.length === 0) return first
   const merged: IndexMatch[] = []
-  for (let i = 0, j = 0; merged.length < limit && (i < first.length || j < second.length); ) {
+  for (let i = 0, j = 0; merged.length < limit && (i < first.length || j < second.length);) {
     const a = first[i]?.token ?? Number.POSITIVE_INFINITY
     const b = second[j]?.token ?? Number.POSITIVE_INFINITY
     merged.push(a <= b ? first[i]! : second[j]!)

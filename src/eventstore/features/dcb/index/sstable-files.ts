@@ -137,7 +137,7 @@ export class SSTableFiles {
    */
   #seed({ firstToken, nextToken }: SSTableRange, lastCrc: number): number {
     const inputs = [FORMAT, firstToken, nextToken, lastCrc]
-    for (let token = Math.max(firstToken, this.segments.firstToken); token < nextToken; ) {
+    for (let token = Math.max(firstToken, this.segments.firstToken); token < nextToken;) {
       const segment = this.segments.segmentOf(token)
       inputs.push(segment.firstToken)
       token = segment.nextToken

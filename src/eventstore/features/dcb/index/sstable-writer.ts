@@ -37,7 +37,7 @@ export class SSTableWriter {
     this.#filter = TermBloomFilter.forTerms(tables.reduce((sum, { filter }) => sum + filter.termsMax, 0))
     const iterators = tables.map(table => new EntryIterator(table.leaves()))
     for (const iterator of iterators) await iterator.nextBlock()
-    for (let previous: TermBytes | undefined; ; ) {
+    for (let previous: TermBytes | undefined; ;) {
       let first: EntryIterator | undefined
       for (const iterator of iterators) {
         if (

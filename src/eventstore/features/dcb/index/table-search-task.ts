@@ -127,7 +127,7 @@ class TableReader implements PostingSource {
   ) {}
 
   async postings(term: Term, from: number): Promise<PostingList | undefined> {
-    for (let number = ROOT_BLOCK; ; ) {
+    for (let number = ROOT_BLOCK; ;) {
       const block =
         this.context.cache.get<SSTableBlock>(cacheKey(this.cacheId, number)) ?? (await this.#load(number))
       const entry = block.find(term, from)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import type { EventLog } from '../../../../../plugins/add-ons/import-export/event-log.js'
 import { encodeAggregateEvent } from '../../../../../plugins/add-ons/import-export/parse-line.js'

@@ -1,5 +1,5 @@
 /** What `applications/serializers.slow.test.ts` does not get from the framework: older and rarer forms, and bad input. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { encodeAggregateEvent } from '../../../../../plugins/add-ons/import-export/parse-line.js'
 import {
