@@ -11,7 +11,7 @@ import {
 } from '../../../src/client/entry.js'
 import { testServer } from '../../support/test-server.js'
 import { until } from '../../support/until.js'
-import { needsSqlite, openSqlite } from '../projections/databases.js'
+import { openSqlite } from '../projections/databases.js'
 import { applied, execute } from '../projections/fixture.js'
 import { BACK_UP, RESTORE } from '../projections/store-contract.js'
 import { collect, gate } from '../support/helpers.js'
@@ -224,39 +224,35 @@ t.test('an erasure reaches a request that waits for a retry, and its error', asy
   t.same(addresses, ['ada@example.com', 'erased@example.invalid'])
 })
 
-t.test(
-  'a projection records the events that wait, and applies them once and in order',
-  needsSqlite,
-  async t => {
-    const { server, events } = await open(t)
-    const db = openSqlite()
-    let isBroken = true
-    const running = await events.start(
-      defineProjection('log', {
-        ...BY_APPOINTMENT,
-        store: db.store,
-        setup: transaction =>
-          db.query(transaction, 'CREATE TABLE applied_v1 (id integer PRIMARY KEY, n integer)')
-      }).on(Booked, async (_, { event, transaction }) => {
-        await db.query(transaction, `INSERT INTO applied_v1 (n) VALUES (${event.position})`)
-        if (event.position === 1 && isBroken) throw new Error('Bug')
-      })
-    )
-    await events.append(['a', 'b', 'a', 'b'].map(id => Booked(bookingOf(id))))
-    await server.clock.advance('1m')
-    await running.reached((await events.append([Booked(bookingOf('c'))])).marker)
-    t.same(await applied(db), [0, 2, 4])
-    await execute(db, ...BACK_UP)
-    isBroken = false
-    await server.clock.advance('1m')
-    await running.reached()
-    t.same(await applied(db), [0, 2, 4, 1, 3])
+t.test('a projection records the events that wait, and applies them once and in order', async t => {
+  const { server, events } = await open(t)
+  const db = openSqlite()
+  let isBroken = true
+  const running = await events.start(
+    defineProjection('log', {
+      ...BY_APPOINTMENT,
+      store: db.store,
+      setup: transaction =>
+        db.query(transaction, 'CREATE TABLE applied_v1 (id integer PRIMARY KEY, n integer)')
+    }).on(Booked, async (_, { event, transaction }) => {
+      await db.query(transaction, `INSERT INTO applied_v1 (n) VALUES (${event.position})`)
+      if (event.position === 1 && isBroken) throw new Error('Bug')
+    })
+  )
+  await events.append(['a', 'b', 'a', 'b'].map(id => Booked(bookingOf(id))))
+  await server.clock.advance('1m')
+  await running.reached((await events.append([Booked(bookingOf('c'))])).marker)
+  t.same(await applied(db), [0, 2, 4])
+  await execute(db, ...BACK_UP)
+  isBroken = false
+  await server.clock.advance('1m')
+  await running.reached()
+  t.same(await applied(db), [0, 2, 4, 1, 3])
 
-    await execute(db, ...RESTORE)
-    await running.reached((await events.append([Booked(bookingOf('b'))])).marker)
-    t.same(await applied(db), [0, 2, 4, 1, 3, 5], 'also if the database loses the retries')
-  }
-)
+  await execute(db, ...RESTORE)
+  await running.reached((await events.append([Booked(bookingOf('b'))])).marker)
+  t.same(await applied(db), [0, 2, 4, 1, 3, 5], 'also if the database loses the retries')
+})
 
 t.test('after a rollback, an operator removes the type that the newer release has added', async t => {
   const { server, events, connect, errors } = await open(t)

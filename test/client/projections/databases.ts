@@ -1,4 +1,5 @@
 import { createRequire } from 'node:module'
+import { DatabaseSync } from 'node:sqlite'
 import pg from 'pg'
 import type { Test } from 'tap'
 import { type PostgresOptions, postgres, sqlite } from '../../../src/client/entry.js'
@@ -8,8 +9,7 @@ import type { Database } from './fixture.js'
 /** `MYELIN_TEST_SQLITE` is the path of better-sqlite3, to test that instead. */
 const Sqlite = process.env.MYELIN_TEST_SQLITE
   ? createRequire(import.meta.url)(process.env.MYELIN_TEST_SQLITE)
-  : Object(process.getBuiltinModule('node:sqlite')).DatabaseSync
-export const needsSqlite = { skip: Sqlite === undefined && 'this version of Node.js has no SQLite' }
+  : DatabaseSync
 
 export function openSqlite(path = ':memory:'): Database {
   const db = new Sqlite(path)

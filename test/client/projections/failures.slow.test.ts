@@ -10,7 +10,7 @@ import { defineEvent, defineProjection, defineSubscription, postgres } from '../
 import { until } from '../../support/until.js'
 import { gate, range } from '../support/helpers.js'
 import { startServer } from '../support/servers.js'
-import { needsSqlite, openPostgres, openSqlite } from './databases.js'
+import { openPostgres, openSqlite } from './databases.js'
 import { applied, byKey, execute, openFixture, SEGMENTED } from './fixture.js'
 import { needsPostgres, startDatabase } from './postgres-server.js'
 
@@ -36,7 +36,7 @@ await t.test('a subscription that is closed stops between two events, and repeat
   t.strictSame(sent, range(10))
 })
 
-await t.test('SQLite', needsSqlite, async t => {
+await t.test('SQLite', async t => {
   await t.test('a full disk parks nothing, and a propagated rollback or a BEGIN only its event', async t => {
     const { define, append, events, errors } = await openFixture(t, server)
     const db = openSqlite()

@@ -17,14 +17,14 @@ import { testDirectory } from '../../support/test-directory.js'
 import { until } from '../../support/until.js'
 import { collect, gate, range } from '../support/helpers.js'
 import { addDcbContext, CONTEXTS, startServer } from '../support/servers.js'
-import { needsSqlite, openPostgres, openSqlite } from './databases.js'
+import { openPostgres, openSqlite } from './databases.js'
 import { applied, byKey, execute, KEYS, openFixture, SEGMENTED } from './fixture.js'
 import { needsPostgres, startDatabase } from './postgres-server.js'
 import { BACK_UP, RESTORE, testStore } from './store-contract.js'
 
 const server = await startServer(t, { 'axoniq.axonserver.streams.segment-close-seconds': '1' })
 
-await t.test('SQLite', needsSqlite, async t => {
+await t.test('SQLite', async t => {
   await testStore(t, server, async () => openSqlite())
 
   await t.test('two connections share a file', async t => {
@@ -138,7 +138,7 @@ await t.test('PostgreSQL', needsPostgres, async t => {
   })
 })
 
-await t.test('resizing, resetting and deleting the stream change nothing', needsSqlite, async t => {
+await t.test('resizing, resetting and deleting the stream change nothing', async t => {
   const { define, append, events, operate, progress, name } = await openFixture(t, server)
   const db = openSqlite()
   let broken = -1
@@ -173,7 +173,7 @@ await t.test('resizing, resetting and deleting the stream change nothing', needs
   }
 })
 
-await t.test('a skipped event stays due until it is applied or discarded', needsSqlite, async t => {
+await t.test('a skipped event stays due until it is applied or discarded', async t => {
   const { define, append, events, operate, progress } = await openFixture(t, server)
   const db = openSqlite()
   let broken = [1, 2, 3]
@@ -199,7 +199,7 @@ await t.test('a skipped event stays due until it is applied or discarded', needs
   t.strictSame(await applied(db), [0, 4, 2, 3], 'a reset, which unparks events, applies them')
 })
 
-await t.test('a retry does not make a rebuild pass over the events before it', needsSqlite, async t => {
+await t.test('a retry does not make a rebuild pass over the events before it', async t => {
   const { define, append, events, operate } = await openFixture(t, server)
   const broken = await events.start(
     define(openSqlite(), { parkWhen: () => true }, n => n === 3 && Promise.reject(new Error('Bug')))
@@ -212,7 +212,7 @@ await t.test('a retry does not make a rebuild pass over the events before it', n
   t.strictSame(await applied(db), [0, 1, 2, 4, 3])
 })
 
-await t.test('a definition that the server has refused can be corrected', needsSqlite, async t => {
+await t.test('a definition that the server has refused can be corrected', async t => {
   const { define, append, events } = await openFixture(t, server)
   const db = openSqlite()
   await t.rejects(events.start(define(db, { segments: 4 })), /requires a sequencing policy/)
@@ -243,7 +243,7 @@ await t.test('an erasure notice waits for the earlier events of all segments', a
   }
 })
 
-await t.test('stop waits until the store is no longer in use', needsSqlite, async t => {
+await t.test('stop waits until the store is no longer in use', async t => {
   const { define, events, name } = await openFixture(t, server)
   const db = openSqlite()
   const store = { ...db.store }
@@ -261,7 +261,7 @@ await t.test('stop waits until the store is no longer in use', needsSqlite, asyn
   await stopped
 })
 
-await t.test('a checkpoint passes erased and unrelated events', needsSqlite, async t => {
+await t.test('a checkpoint passes erased and unrelated events', async t => {
   const { define, events, operate, Counted, name } = await openFixture(t, server, CONTEXTS.classic)
   const db = openSqlite()
   const running = await events.start(define(db, { parkWhen: () => true }))
@@ -280,7 +280,7 @@ await t.test('a checkpoint passes erased and unrelated events', needsSqlite, asy
   t.strictSame((await stored()).skipped, {})
 })
 
-await t.test('contexts share a database, and a replaced one is never continued', needsSqlite, async t => {
+await t.test('contexts share a database, and a replaced one is never continued', async t => {
   await addDcbContext(server, 'second')
   const { define, append, events, Counted } = await openFixture(t, server)
   const second = await openFixture(t, server, 'second')
@@ -348,7 +348,7 @@ await t.test('start refuses a classic context for a policy by tag, or an event w
   t.strictSame((await classic.progress(name)).segments, [], 'no stream has been created')
 })
 
-await t.test('handlers and setup are told their context', needsSqlite, async t => {
+await t.test('handlers and setup are told their context', async t => {
   const { name, Counted, append, events } = await openFixture(t, server)
   const told: string[] = []
   const tell = (_: unknown, { context }: { context: string }) => told.push(context)
@@ -362,45 +362,41 @@ await t.test('handlers and setup are told their context', needsSqlite, async t =
   t.strictSame(told, Array(4).fill(CONTEXTS.dcb))
 })
 
-await t.test(
-  'an idle instance learns of each commit, even one that moves no marker',
-  needsSqlite,
-  async t => {
-    const { define, append, events, open, operate, progress } = await openFixture(t, server)
-    const db = openSqlite()
-    let reads = 0
-    const store = { ...db.store, read: (key: string) => ++reads && db.store.read(key) } as typeof db.store
-    let isBroken = true
-    const failOnFirst = (n: number) => n === 0 && isBroken && Promise.reject(new Error('Bug'))
-    await events.start(define(db, { policy: SEGMENTED.policy, parkWhen: () => true }, failOnFirst))
-    // The first instance keeps the only segment.
-    const idle = await (await open()).events.start(
-      define(db, { policy: SEGMENTED.policy, store }, t.fail.bind(t, 'idle'))
-    )
-    const leaving = new AbortController()
-    const watch = async (signal?: AbortSignal, seen: string[] = []) => {
-      for await (const _ of idle.commits({ signal })) seen.push(`${await applied(db)}`)
-    }
-    const seen: string[] = []
-    const [watching, ...others] = [watch(leaving.signal, seen), ...range(200).map(() => watch())]
-    await until('the initial signal', () => seen.length === 1)
-    await idle.reached(await append(1))
-    await append(1)
-    await until('the commit is signalled', () => seen.includes('1'))
-    isBroken = false
-    await operate('retry')
-    await until(
-      'the retry is signalled',
-      async () => seen.includes('1,0') && (await progress()).skipped.length === 0
-    )
-    t.strictSame(seen, ['', '1', '1,0'])
-    t.ok(reads < 200, 'the loops share their polls')
-    leaving.abort()
-    await watching
-    await idle.stop()
-    await Promise.all(others)
+await t.test('an idle instance learns of each commit, even one that moves no marker', async t => {
+  const { define, append, events, open, operate, progress } = await openFixture(t, server)
+  const db = openSqlite()
+  let reads = 0
+  const store = { ...db.store, read: (key: string) => ++reads && db.store.read(key) } as typeof db.store
+  let isBroken = true
+  const failOnFirst = (n: number) => n === 0 && isBroken && Promise.reject(new Error('Bug'))
+  await events.start(define(db, { policy: SEGMENTED.policy, parkWhen: () => true }, failOnFirst))
+  // The first instance keeps the only segment.
+  const idle = await (await open()).events.start(
+    define(db, { policy: SEGMENTED.policy, store }, t.fail.bind(t, 'idle'))
+  )
+  const leaving = new AbortController()
+  const watch = async (signal?: AbortSignal, seen: string[] = []) => {
+    for await (const _ of idle.commits({ signal })) seen.push(`${await applied(db)}`)
   }
-)
+  const seen: string[] = []
+  const [watching, ...others] = [watch(leaving.signal, seen), ...range(200).map(() => watch())]
+  await until('the initial signal', () => seen.length === 1)
+  await idle.reached(await append(1))
+  await append(1)
+  await until('the commit is signalled', () => seen.includes('1'))
+  isBroken = false
+  await operate('retry')
+  await until(
+    'the retry is signalled',
+    async () => seen.includes('1,0') && (await progress()).skipped.length === 0
+  )
+  t.strictSame(seen, ['', '1', '1,0'])
+  t.ok(reads < 200, 'the loops share their polls')
+  leaving.abort()
+  await watching
+  await idle.stop()
+  await Promise.all(others)
+})
 
 await t.test('each instance of a projection in memory reads everything, until a handler fails', async t => {
   const { name, Counted, append, events, errors } = await openFixture(t, server)
