@@ -180,6 +180,7 @@ t.test('every plugin on the page compiles as strict TypeScript', async t => {
   symlinkSync(repository, join(project, 'node_modules/myelin'))
   symlinkSync(join(repository, 'node_modules/@types'), join(project, 'node_modules/@types'))
   const args = [
+    '--ignoreConfig',
     '--noEmit',
     '--strict',
     '--skipLibCheck',

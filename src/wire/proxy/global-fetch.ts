@@ -7,7 +7,9 @@ import { proxyFor } from './proxy-variables.js'
  * behind `NODE_USE_ENV_PROXY`, has other rules: it sends loopback traffic to the proxy, for example.
  */
 export function proxyGlobalFetch(): void {
-  const connectDirectly = buildConnector({})
+  // With HTTP/2 allowed, all requests to an origin would wait for its first connection, even if that hangs in the proxy.
+  const allowH2 = false
+  const connectDirectly = buildConnector({ allowH2 })
   const connect: buildConnector.connector = (options, done) => {
     const target = new URL(`${options.protocol}//${options.host}`)
     const proxy = proxyFor(target)
@@ -20,7 +22,7 @@ export function proxyGlobalFetch(): void {
       )
       .catch(error => done(error, null))
   }
-  const agent = new Agent({ connect })
+  const agent = new Agent({ connect, allowH2 })
   const dispatch = agent.dispatch.bind(agent)
   agent.dispatch = (request, handler) => dispatch(addressed(request), handler)
   setGlobalDispatcher(agent)
