@@ -132,8 +132,8 @@ export class HarperfastEngine implements Engine {
   }
 
   /**
-   * Values of 2 KiB or more are stored in blob files. Such a file is deleted only once every table that refers to it has been rewritten with
-   * `bottommost`, and there is no way to find those tables.
+   * Values of 2 KiB or more are stored in blob files. Such a file is deleted only once every table that refers to it has been rewritten
+   * with `bottommost`, and there is no way to find those tables.
    */
   eraseValueTraces(freeBytes: number): Promise<void> {
     return this.#compactions.run(async () => {
