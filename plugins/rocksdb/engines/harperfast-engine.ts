@@ -104,7 +104,7 @@ export class HarperfastEngine implements Engine {
         if (!isFirstPage && !isDone) await yieldToEventLoop()
         isFirstPage = false
         const page: Entry[] = []
-        for (let bytes = 0; !isDone && page.length < entriesMax && bytes < ITERATOR_PAGE_BYTES; ) {
+        for (let bytes = 0; !isDone && page.length < entriesMax && bytes < ITERATOR_PAGE_BYTES;) {
           const { done, value: entry } = entries.next()
           isDone = done === true
           if (done) break
@@ -132,8 +132,8 @@ export class HarperfastEngine implements Engine {
   }
 
   /**
-   * The library stores values of 2 KiB or more in blob files, and has no option against that. Such a file is deleted only once every table
-   * that refers to it has been rewritten with `bottommost`, and there is no way to find those tables.
+   * Values of 2 KiB or more are stored in blob files. Such a file is deleted only once every table that refers to it has been rewritten
+   * with `bottommost`, and there is no way to find those tables.
    */
   eraseValueTraces(freeBytes: number): Promise<void> {
     return this.#compactions.run(async () => {

@@ -39,11 +39,8 @@ const mutexes = new WeakMap<Database, Mutex>()
  */
 export function sqlite<Db extends Database>(db: Db): ProjectionStore<Db> {
   if (isInTransaction(db) === undefined)
-    throw new TypeError(
-      'sqlite() needs a database of better-sqlite3, or of node:sqlite in Node.js 22.16 or later'
-    )
-  const mutex = mutexes.get(db) ?? new Mutex()
-  mutexes.set(db, mutex)
+    throw new TypeError('sqlite() needs a database of better-sqlite3 or of node:sqlite')
+  const mutex = mutexes.getOrInsertComputed(db, () => new Mutex())
   const select = (key: string): string | undefined =>
     db.prepare("SELECT 1 FROM sqlite_master WHERE name = 'myelin_checkpoints'").get() &&
     Object(db.prepare('SELECT checkpoint FROM myelin_checkpoints WHERE name = ?').get(key)).checkpoint
