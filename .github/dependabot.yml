@@ -16,6 +16,8 @@ updates:
       # Follows the oldest supported version of Node.
       - dependency-name: "@types/node"
         update-types: ["version-update:semver-major"]
+      # A newer RocksDB would keep the previous release from opening the state store during a rolling upgrade (ADR 2).
+      - dependency-name: "@harperfast/rocksdb-js"
       # dependency-cruiser and our scripts need the compiler API, which TypeScript 7 lacks. The compiler itself is @typescript/native.
       - dependency-name: typescript
         update-types: ["version-update:semver-major"]

@@ -255,7 +255,7 @@ async function assertCompleteOrRejected(
     return
   }
   for (const context of [AFFECTED, NEIGHBOUR]) {
-    const client = new EventClient(server.address, context)
+    const client: EventClient = new EventClient(server.address, context)
     try {
       t.equal(await client.lastToken(), EVENTS - 1, `${context} has all its events`)
       t.equal((await client.read(EVENTS)).length, EVENTS)

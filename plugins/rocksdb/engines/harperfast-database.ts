@@ -43,8 +43,6 @@ interface HarperfastStore {
 export const SHORT_KEY_BYTES_MAX = 4096
 /** Longer values, such as snapshots, may be cached, and would then pin a whole pool of small buffers. */
 const POOLED_BYTES_MAX = 96
-/** Longer values go into blob files, as in the stores of earlier releases, so that compactions need not copy them. */
-const BLOB_BYTES_MIN = 2048
 const OPEN_FILES_MAX = 1000
 const INFO_LOG_BYTES_MAX = 1024 * 1024
 
@@ -59,7 +57,6 @@ export function openDatabase({ RocksDatabase }: HarperfastLibrary, location: str
     maxWriteBufferSizeToMaintain: 1,
     writeBufferSize: WRITE_BUFFER_BYTES,
     maxWriteBufferNumber: 3,
-    minBlobSize: BLOB_BYTES_MIN,
     parallelismThreads: 2,
     maxOpenFiles: OPEN_FILES_MAX,
     maxLogFileSize: INFO_LOG_BYTES_MAX
