@@ -89,7 +89,7 @@ export async function within<T>(
 }
 
 /** Resolves after `delayMs`, or rejects with a signal's reason as soon as one is aborted. */
-export async function sleep(clock: Clock, delayMs: number, signals: Signals): Promise<void> {
+export async function sleep(clock: Pick<Clock, 'after'>, delayMs: number, signals: Signals): Promise<void> {
   let timer: { cancel(): void } | undefined
   const elapsed = new Promise<void>(resolve => {
     timer = clock.after(delayMs, resolve)

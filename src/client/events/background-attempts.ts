@@ -1,24 +1,21 @@
 import { onAbort, within } from '../calls/waiting.js'
-import type { Clock } from '../types.js'
+import type { Clock, StoredEvent } from '../types.js'
 
 /** How long an attempt may hold up its segment. */
-const FOREGROUND_MS = 1000
-/** When the server delivers the event again if it hears nothing, and thus how long the event waits if this instance dies. */
-export const RENEWAL_MS = 10_000
+export const FOREGROUND_MS = 1000
+/** The server delivers the event again after this time without a report, so that is how long it waits if this instance dies. */
+export const SILENCE_MS = 10_000
+const REPORT_INTERVAL_MS = 3000
 /** The outcome is dropped after this time, because the event has evidently gone to another instance. */
-const OUTCOME_KEPT_MS = 2 * RENEWAL_MS
+const OUTCOME_KEPT_MS = 20_000
 /** Further attempts hold up their segments, which spares a provider that has stopped answering. */
 const ATTEMPTS_MAX = 100
 
-/** Identifies an attempt. After a reset or a recovery, a position can belong to another event. */
-interface AttemptId {
-  readonly position: number
-  readonly eventId: string
-  readonly number: number
-}
+type Event = Pick<StoredEvent, 'position' | 'id'>
 
 interface Attempt {
-  readonly position: number
+  /** The delivery from which it has started. */
+  readonly event: Event
   readonly outcome: Promise<void>
   /** Set once the attempt has ended. */
   expiry?: { cancel(): void }
@@ -30,33 +27,49 @@ interface Attempt {
  */
 export class BackgroundAttempts {
   readonly #attempts = new Map<string, Attempt>()
+  #nextReport: { cancel(): void } | undefined
+  /** The events that have been received since the latest erasure. */
+  #current = new WeakSet<Event>()
 
   constructor(
     private readonly clock: Clock,
     /** Aborts the attempts that are in the background. */
     private readonly stop: AbortSignal,
-    private readonly onEnded: (position: number) => void
+    /** Asks the server to deliver an event again after this time. */
+    private readonly report: (position: number, afterMs: number) => void
   ) {}
 
-  /** The positions of the events whose outcome waits for their next delivery. */
-  get endedPositions(): number[] {
-    return [...this.#attempts.values()].flatMap(({ position, expiry }) => (expiry ? position : []))
+  received(event: Event): void {
+    this.#current.add(event)
+  }
+
+  /** Call it after an erasure, and whenever the notice of one may have been missed. */
+  contentErased(): void {
+    this.#current = new WeakSet()
+  }
+
+  /** Returns whether the server may store the error of an attempt. One that began before an erasure may quote what has been erased. */
+  mayQuote(event: Event): boolean {
+    return this.#current.has(event)
   }
 
   /**
-   * Starts an attempt, unless it is in the background already. Resolves with `running` if it goes on there, and otherwise settles as the
-   * attempt does. `lease` aborts it only while it is in the foreground.
+   * Starts the attempt with this number, unless it is in the background already. Resolves with `running` if it goes on there, and otherwise
+   * settles as the attempt does. `lease` aborts it only while it is in the foreground.
    */
   async run(
-    id: AttemptId,
+    event: Event,
+    number: number,
     lease: AbortSignal,
     start: (signal: AbortSignal) => Promise<void>
   ): Promise<'running' | undefined> {
-    const key = `${id.position}/${id.number}/${id.eventId}`
+    // After a recovery, a position can belong to another event.
+    const key = `${event.position}/${number}/${event.id}`
     const known = this.#attempts.get(key)
     if (known !== undefined) {
       if (known.expiry === undefined) return 'running'
       this.#forget(key)
+      if (!this.mayQuote(known.event)) this.#current.delete(event)
       return known.outcome.then(() => undefined)
     }
     const aborted = new AbortController()
@@ -66,13 +79,27 @@ export class BackgroundAttempts {
       const done = outcome.then(() => true)
       while (!(await within(this.clock, FOREGROUND_MS, done))) {
         if (lease.aborted || this.#attempts.size >= ATTEMPTS_MAX) continue
-        this.#keep(key, { position: id.position, outcome }, aborted)
+        this.#keep(key, { event, outcome }, aborted)
         return 'running'
       }
       return undefined
     } finally {
       leaveLease()
     }
+  }
+
+  /** Reports all attempts now, and then regularly while there are any. */
+  reportAll(): void {
+    this.#nextReport?.cancel()
+    this.#nextReport = undefined
+    for (const { event, expiry } of this.#attempts.values())
+      this.report(event.position, expiry ? 0 : SILENCE_MS)
+    if (this.#attempts.size > 0) this.#scheduleReport()
+  }
+
+  /** Repeats the reports of the attempts that have ended, which the server ignores until it has parked their events. */
+  reportEnded(): void {
+    for (const { event, expiry } of this.#attempts.values()) if (expiry) this.report(event.position, 0)
   }
 
   /** Resolves once the attempts that are in the background now have ended. */
@@ -83,16 +110,22 @@ export class BackgroundAttempts {
   /** Waits for the attempts, and drops their outcomes. */
   async close(): Promise<void> {
     await this.ended()
+    this.#nextReport?.cancel()
     for (const key of this.#attempts.keys()) this.#forget(key)
+  }
+
+  #scheduleReport(): void {
+    this.#nextReport ??= this.clock.after(REPORT_INTERVAL_MS, () => this.reportAll())
   }
 
   #keep(key: string, attempt: Attempt, aborted: AbortController): void {
     this.#attempts.set(key, attempt)
+    this.#scheduleReport()
     const stopListening = onAbort([this.stop], reason => aborted.abort(reason))
     const end = () => {
       stopListening()
       attempt.expiry = this.clock.after(OUTCOME_KEPT_MS, () => this.#forget(key))
-      this.onEnded(attempt.position)
+      this.report(attempt.event.position, 0)
     }
     attempt.outcome.then(end, end)
   }

@@ -252,7 +252,12 @@ export class EventsClient {
 
   #createRunner(definition: Processor | RunnableProcess): Runner {
     const { session, commands } = this
-    const host = { events: this as unknown as Host['events'], commands, clock: session.options.clock }
+    const host: Host = {
+      events: this as unknown as Host['events'],
+      commands,
+      clock: session.options.clock,
+      report: error => session.report(error)
+    }
     return createRunner(session, this.#reader, definition, host)
   }
 

@@ -25,7 +25,7 @@ import {
 import { MyelinError } from '../errors.js'
 import { heldBytesOf } from '../messages.js'
 import type { StoredEvent, SubscribeOptions } from '../types.js'
-import { BackgroundAttempts, RENEWAL_MS } from './background-attempts.js'
+import { BackgroundAttempts, FOREGROUND_MS, SILENCE_MS } from './background-attempts.js'
 import { Backlog, BacklogTotals } from './backlog.js'
 import { blame, type Party } from './blame.js'
 import { headOf, trackingHistory } from './history.js'
@@ -44,6 +44,8 @@ const CONTENTION_MS = 30_000
 
 /** The least time for which a worker waits for the server to take a failed event away, before it repeats the event by itself. */
 const PARKING_WAIT_MS = 1000
+const WITHHELD_TEXT =
+  "The attempt has failed. Its error is only in the application's log, because it may quote erased data"
 
 export type Failure = Parameters<NonNullable<SubscribeOptions['parkWhen']>>[0]
 
@@ -116,8 +118,8 @@ export class Subscription {
     const { from = 0, segments = hooks.segments ?? 1, filter = '', batchSize = 100 } = options
     this.#batchSize = checkInteger('batchSize', batchSize, 1, 10_000)
     this.#retry = new EndlessRetry(session, this.#stop.signal)
-    this.#background = new BackgroundAttempts(session.options.clock, this.#stop.signal, position =>
-      this.#reportEnded(position)
+    this.#background = new BackgroundAttempts(session.options.clock, this.#stop.signal, (token, afterMs) =>
+      this.#call?.write({ request: { $case: 'runningAttempt', value: { token, afterMs } } })
     )
     this.#seen = hooks.seen ?? { history: '' }
     this.#open = {
@@ -179,14 +181,14 @@ export class Subscription {
       if (isLeaving) return
       isLeaving = true
       for (const lease of leases.values()) this.#revoke(lease)
-      // A client that only moves reports its background attempts in the next call.
-      void Promise.all([...this.#workers.values(), stop.aborted && this.#background.ended()]).then(() => {
+      void this.#finishWork().then(() => {
         if (this.#call === call) this.#call = undefined
         call.end()
       })
     }
     call.write({ request: { $case: 'open', value: this.#open }, ...this.#seen })
     this.#call = call
+    this.#background.contentErased()
     call.onMove(leave)
     const stopListening = onAbort([stop], leave)
     const memory = this.session.reserve()
@@ -197,7 +199,8 @@ export class Subscription {
         if (isLeaving || response === null) continue
         // The options have been accepted, and nothing that happens to the stream later makes them a mistake.
         this.#open.explicitOptions = undefined
-        const { segment, type, isRetry, attempts, link } = response
+        const { segment, type, isRetry, attempts, link, isErasure } = response
+        if (isErasure) this.#background.contentErased()
         if (type === undefined) this.hooks.onOpen?.()
         const lease = leases.get(segment)
         if (type?.$case === 'event') {
@@ -222,6 +225,14 @@ export class Subscription {
     }
   }
 
+  /** Waits for the workers. Attempts in the background get only a moment to react to a stop, because the call still holds its segments. */
+  async #finishWork(): Promise<void> {
+    const { clock } = this.session.options
+    const background = this.#stop.signal.aborted && within(clock, FOREGROUND_MS, this.#background.ended())
+    await Promise.all([...this.#workers.values(), background])
+    this.#background.reportAll()
+  }
+
   #acquire(call: Call<StreamRequest, unknown>, segment: number, reopen: () => void): Lease {
     const grant = (requests: number) =>
       call.write({ request: { $case: 'requests', value: { segment, requests } } })
@@ -232,14 +243,8 @@ export class Subscription {
       segment,
       previous.then(() => this.#work(call, segment, lease)).finally(() => backlog.close())
     )
-    // The first report may have been lost with its call, or have arrived before the event was parked.
-    for (const position of this.#background.endedPositions) this.#reportEnded(position)
+    this.#background.reportEnded()
     return lease
-  }
-
-  /** Asks for the event of an attempt that has ended in the background. */
-  #reportEnded(position: number): void {
-    this.#call?.write({ request: { $case: 'attemptEnded', value: position } })
   }
 
   #receive(
@@ -253,10 +258,9 @@ export class Subscription {
       try {
         const memory = this.session.hold(bytes)
         memory?.onEvict(reopen)
-        return {
-          event: Object.assign(fromTracked(event!, memory), { isReplay: replay }, members),
-          memory
-        }
+        const received = Object.assign(fromTracked(event!, memory), { isReplay: replay }, members)
+        if (this.hooks.mayRunInBackground?.(received)) this.#background.received(received)
+        return { event: received, memory }
       } catch (error) {
         if (backlog.isEmpty) this.session.report(error)
         return undefined
@@ -312,7 +316,7 @@ export class Subscription {
       try {
         if ((await this.#attempt(batch, { segment, signal, ...(memory && { memory }) })) === 'running') {
           acknowledge()
-          report('', { nextAttempt: { afterMs: RENEWAL_MS, stopsSegment: false } })
+          report('', { nextAttempt: { afterMs: SILENCE_MS, stopsSegment: false } })
           await sleep(clock, PARKING_WAIT_MS, [signal]).catch(() => {})
           continue
         }
@@ -323,7 +327,9 @@ export class Subscription {
         if (party === 'event' && isIsolated) attempts = (attempts || failedAttemptsOf(event)) + 1
         const failure = party === 'event' && isIsolated ? { event, error, attempts } : undefined
         const nextAttempt = failure && this.hooks.nextAttempt?.(failure)
-        report(this.#report(error), { declines: party === 'instance' || undefined, nextAttempt })
+        const text = this.#report(error)
+        const mayQuote = !this.hooks.mayRunInBackground?.(event) || this.#background.mayQuote(event)
+        report(mayQuote ? text : WITHHELD_TEXT, { declines: party === 'instance' || undefined, nextAttempt })
         backlog.batchFailed()
         if (party === 'contention') this.#contendedUntilMs = clock.monotonicMs() + CONTENTION_MS
         if (failure !== undefined) await this.#parkIfChosen(segment, failure, signal)
@@ -348,8 +354,7 @@ export class Subscription {
   async #attempt(...[batch, info]: Parameters<BatchHandler>): Promise<'running' | undefined> {
     const event = batch[0]!
     if (!this.hooks.mayRunInBackground?.(event)) return void (await this.handle(batch, info))
-    const id = { position: event.position, eventId: event.id, number: failedAttemptsOf(event) + 1 }
-    return this.#background.run(id, info.signal, async signal => {
+    return this.#background.run(event, failedAttemptsOf(event) + 1, info.signal, async signal => {
       await this.handle(batch, { ...info, signal })
     })
   }

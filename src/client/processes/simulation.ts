@@ -56,7 +56,8 @@ export class Simulation {
     this.#host = {
       events: { ...decider, source: source as never, schedule, cancelSchedule },
       commands: { dispatch: async command => this.commands.push(command) as never },
-      clock: { now: () => this.#nowMs, after: (delayMs, task) => clock.after(delayMs, task) }
+      clock: { now: () => this.#nowMs, after: (delayMs, task) => clock.after(delayMs, task) },
+      report() {}
     }
   }
 

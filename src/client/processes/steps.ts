@@ -1,7 +1,7 @@
 /** What a process does about one event. The runner and `given` both call it, each with its own `Host`. */
 import type { Commands, Decider, Events } from '../api.js'
 import { isTransient } from '../calls/retry.js'
-import { abortable, onAbort } from '../calls/waiting.js'
+import { abortable, onAbort, sleep } from '../calls/waiting.js'
 import { ConflictError, Rejection, reasonOf, UnavailableError } from '../errors.js'
 import { failedAttemptsOf } from '../events/subscription.js'
 import type { State } from '../model/state.js'
@@ -23,11 +23,14 @@ import {
 
 /** The name of a state of each step. It cannot clash with those of an application. */
 const IS_TAKEN = 'myelin.isTaken'
+const STORE_RETRY_MS = 2000
 
 export interface Host {
   readonly events: Decider & Pick<Events, 'source' | 'schedule' | 'cancelSchedule'>
   readonly commands: Pick<Commands, 'dispatch'>
   readonly clock: Pick<Clock, 'now' | 'after'>
+  /** Passes an error to the application's `onError`. */
+  report(error: unknown): void
 }
 
 /** An event, and the entity for which a process handles it. */
@@ -155,9 +158,18 @@ async function isStaleDeadline({ host, entity, event }: Step): Promise<boolean> 
   )
 }
 
-/** Stores the outcome of something that has happened, whatever the states say by now. */
-async function finish({ host, entity, event }: Step, events: StepEvent[]): Promise<void> {
-  await host.events.decide([isTaken(stepIdOf(entity, event))], ([isDone]) => (isDone ? [] : events))
+/** Stores the outcome of something that has happened, whatever the states say by now. It outlasts an outage, or that would happen again. */
+async function finish({ host, entity, event, signal }: Step, events: StepEvent[]): Promise<void> {
+  for (;;) {
+    try {
+      await host.events.decide([isTaken(stepIdOf(entity, event))], ([isDone]) => (isDone ? [] : events))
+      return
+    } catch (error) {
+      if (!isOutage(error) || signal.aborted) throw error
+      host.report(error)
+    }
+    await sleep(host.clock, STORE_RETRY_MS, [signal]).catch(() => {})
+  }
 }
 
 function eventsOf({ host, entity, event }: Step, actions: readonly Action[]): Promise<StepEvent[]> {

@@ -13,6 +13,7 @@ import {
   ExplicitOptions,
   NextAttempt,
   ParkedEvent,
+  RunningAttempt,
   Seek,
   StreamProgress,
   Suspect,
@@ -146,9 +147,7 @@ export interface StreamRequest {
     | { $case: "requests"; value: Requests }
     | { $case: "error"; value: SegmentError }
     | { $case: "seek"; value: Seek }
-    | //
-    /** The token of an event whose attempt has gone on without its lease, and has now ended. The event is delivered again at once. */
-    { $case: "attemptEnded"; value: number }
+    | { $case: "runningAttempt"; value: RunningAttempt }
     | undefined;
   /** See myelin.HistoryReport. */
   history?: string | undefined;
@@ -171,7 +170,11 @@ export interface StreamSignal {
     | number
     | undefined;
   /** Accompanies each event for a client with a `store_id`. */
-  link?: EventLink | undefined;
+  link?:
+    | EventLink
+    | undefined;
+  /** Tells a client with `adds_types` that the events which it has received so far may have been erased since. The signal has no type. */
+  isErasure?: boolean | undefined;
 }
 
 export interface StreamStatus {
@@ -1256,8 +1259,8 @@ export const StreamRequest: MessageFns<StreamRequest> = {
       case "seek":
         Seek.encode(message.request.value, writer.uint32(8082).fork()).join();
         break;
-      case "attemptEnded":
-        writer.uint32(8088).int64(message.request.value);
+      case "runningAttempt":
+        RunningAttempt.encode(message.request.value, writer.uint32(8090).fork()).join();
         break;
     }
     if (message.history !== undefined) {
@@ -1323,11 +1326,11 @@ export const StreamRequest: MessageFns<StreamRequest> = {
             continue;
           }
           case 1011: {
-            if (tag !== 8088) {
+            if (tag !== 8090) {
               break;
             }
 
-            message.request = { $case: "attemptEnded", value: longToNumber(reader.int64()) };
+            message.request = { $case: "runningAttempt", value: RunningAttempt.decode(reader, reader.uint32()) };
             continue;
           }
           case 1001: {
@@ -1355,7 +1358,14 @@ export const StreamRequest: MessageFns<StreamRequest> = {
 };
 
 function createBaseStreamSignal(): StreamSignal {
-  return { segment: 0, type: undefined, isRetry: undefined, attempts: undefined, link: undefined };
+  return {
+    segment: 0,
+    type: undefined,
+    isRetry: undefined,
+    attempts: undefined,
+    link: undefined,
+    isErasure: undefined,
+  };
 }
 
 export const StreamSignal: MessageFns<StreamSignal> = {
@@ -1382,6 +1392,9 @@ export const StreamSignal: MessageFns<StreamSignal> = {
     }
     if (message.link !== undefined) {
       EventLink.encode(message.link, writer.uint32(8082).fork()).join();
+    }
+    if (message.isErasure !== undefined) {
+      writer.uint32(8088).bool(message.isErasure);
     }
     return writer;
   },
@@ -1453,6 +1466,14 @@ export const StreamSignal: MessageFns<StreamSignal> = {
             }
 
             message.link = EventLink.decode(reader, reader.uint32());
+            continue;
+          }
+          case 1011: {
+            if (tag !== 8088) {
+              break;
+            }
+
+            message.isErasure = reader.bool();
             continue;
           }
         }

@@ -126,6 +126,13 @@ export interface NextAttempt {
   stopsSegment: boolean;
 }
 
+/** Reports on an attempt that goes on without its lease. It is ignored unless the event is parked as running. */
+export interface RunningAttempt {
+  token: number;
+  /** When to deliver the event again, unless another report comes first. It is 0 once the attempt has ended. */
+  afterMs: number;
+}
+
 export interface ParkedEvent {
   token: number;
   type: string;
@@ -1068,6 +1075,66 @@ export const NextAttempt: MessageFns<NextAttempt> = {
             }
 
             message.stopsSegment = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag >>> 3 === 0) {
+          throw new globalThis.Error("unexpected tag");
+        }
+        reader.skip(tag & 7);
+      }
+      if (reader.pos !== end) {
+        throw new globalThis.Error("a field extends past the end of its message");
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRunningAttempt(): RunningAttempt {
+  return { token: 0, afterMs: 0 };
+}
+
+export const RunningAttempt: MessageFns<RunningAttempt> = {
+  encode(message: RunningAttempt, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.token !== 0) {
+      writer.uint32(8).int64(message.token);
+    }
+    if (message.afterMs !== 0) {
+      writer.uint32(16).int64(message.afterMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RunningAttempt {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRunningAttempt();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.token = longToNumber(reader.int64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.afterMs = longToNumber(reader.int64());
             continue;
           }
         }

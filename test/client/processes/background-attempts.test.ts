@@ -8,10 +8,12 @@ function open() {
   const [clock, stop, lease] = [new ManualClock(), new AbortController(), new AbortController()]
   const answered = gate()
   const signals: AbortSignal[] = []
-  const ended: number[] = []
-  const attempts = new BackgroundAttempts(clock, stop.signal, position => ended.push(position))
+  const reports: string[] = []
+  const attempts = new BackgroundAttempts(clock, stop.signal, (position, afterMs) =>
+    reports.push(`${position} in ${afterMs}`)
+  )
   const run = (position: number, number = 1) =>
-    attempts.run({ position, eventId: 'e', number }, lease.signal, async signal => {
+    attempts.run({ position, id: 'e' }, number, lease.signal, async signal => {
       signals.push(signal)
       await answered.opened
       throw new Error(`Attempt ${number} has failed`)
@@ -22,24 +24,27 @@ function open() {
     clock.advance(durationMs)
     return Promise.race([result, setImmediate('pending')])
   }
-  return { attempts, stop, lease, answered, signals, ended, run, after }
+  return { attempts, stop, lease, answered, signals, reports, run, after }
 }
 
 t.test('a slow attempt outlives its lease, and the next delivery gets its outcome', async t => {
-  const { attempts, stop, lease, answered, signals, ended, run, after } = open()
+  const { attempts, stop, lease, answered, signals, reports, run, after } = open()
   const first = run(7)
   t.same([await after(999, first), await after(1, first)], ['pending', 'running'])
   lease.abort()
   t.same([await run(7), signals.map(({ aborted }) => aborted)], ['running', [false]])
+  await after(6000, Promise.resolve())
+  t.same(reports.splice(0), ['7 in 10000', '7 in 10000'])
   stop.abort()
   t.ok(signals[0]!.aborted)
 
   answered.open()
   await attempts.ended()
-  t.same([ended, attempts.endedPositions], [[7], [7]])
+  t.same(reports.splice(0), ['7 in 0'])
   await t.rejects(run(7, 2), /Attempt 2/)
   await t.rejects(run(7), /Attempt 1/)
-  t.same([signals.length, attempts.endedPositions], [2, []])
+  attempts.reportAll()
+  t.same([signals.length, reports], [2, []])
 })
 
 t.test('an attempt whose lease has ended stays in the foreground', async t => {
@@ -50,13 +55,18 @@ t.test('an attempt whose lease has ended stays in the foreground', async t => {
 })
 
 t.test('100 attempts are in the background at most, and their outcomes for 20 seconds', async t => {
-  const { attempts, answered, run, after } = open()
+  const { attempts, answered, reports, run, after } = open()
   for (const position of range(100)) await after(1000, run(position))
   t.equal(await after(1000, run(100)), 'pending')
   answered.open()
   await attempts.ended()
-  await after(19_999, Promise.resolve())
-  t.equal(attempts.endedPositions.length, 100)
-  await after(1, Promise.resolve())
-  t.same(attempts.endedPositions, [])
+  for (const [durationMs, kept] of [
+    [19_999, 100],
+    [1, 0]
+  ] as const) {
+    await after(durationMs, Promise.resolve())
+    reports.length = 0
+    attempts.reportEnded()
+    t.equal(reports.length, kept)
+  }
 })

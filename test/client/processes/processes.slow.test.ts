@@ -346,33 +346,88 @@ t.test('attempts that time out in the background count, and end in `failed`', as
   )
 })
 
-t.test('the error of an effect that was running during an erasure is not stored', async t => {
-  const { server, events } = await open(t)
-  let refused = gate()
-  const process = defineProcess('mail', { tag: 'appointment', retry: { delay: '1h' } }).effect(
-    MailRequested,
-    {
-      run: ({ to }) => refused.opened.then(() => Promise.reject(new Error(`No mailbox ${to}`))),
-      failed() {}
+for (const order of [[], ['reset', 'mail', '--to', 'tail', '--yes']])
+  t.test(
+    `an effect that was running during an erasure stores no error text (${order[0] ?? 'undisturbed'})`,
+    async t => {
+      const { server, events } = await open(t)
+      let refused = gate()
+      const process = defineProcess('mail', { tag: 'appointment', retry: { delay: '1h' } }).effect(
+        MailRequested,
+        {
+          run: ({ to }) => refused.opened.then(() => Promise.reject(new Error(`No mailbox ${to}`))),
+          failed() {}
+        }
+      )
+      const list = () => server.run('streams', 'list', 'mail')
+      const runsInBackground = () =>
+        until('it runs in the background', async () => /\d +running/.test(await list()))
+      await events.start(process)
+      await events.append([MailRequested({ appointment: 'a', to: 'ada@example.com' })])
+      await runsInBackground()
+      await events.erase({ appointment: 'a' }, [MailRequested, process])
+      if (order.length > 0) await server.run('streams', ...order)
+      await runsInBackground()
+      refused.open()
+      await server.clock.advance(0)
+      t.match(await list(), /MailRequested .* 1 .*may quote erased data/)
+
+      refused = gate()
+      await server.run('streams', 'retry', 'mail')
+      await runsInBackground()
+      refused.open()
+      await server.clock.advance(0)
+      t.match(await list(), /No mailbox erased@example.invalid/, 'the next attempt does')
     }
   )
-  const list = () => server.run('streams', 'list', 'mail')
-  const runsInBackground = () =>
-    until('it runs in the background', async () => /\d +running/.test(await list()))
-  await events.start(process)
-  await events.append([MailRequested({ appointment: 'a', to: 'ada@example.com' })])
-  await runsInBackground()
-  await events.erase({ appointment: 'a' }, [MailRequested, process])
-  refused.open()
-  await server.clock.advance(0)
-  t.match(await list(), /MailRequested .* 1 .*text removed by an erasure/)
 
-  refused = gate()
-  await server.run('streams', 'retry', 'mail')
-  await runsInBackground()
-  refused.open()
-  await server.clock.advance(0)
-  t.match(await list(), /No mailbox erased@example.invalid/, 'that of the next attempt is')
+t.test('an erasure does not let a hanging effect keep its segment', async t => {
+  const { events } = await open(t)
+  const [started, erased, answered] = [gate(), gate(), gate()]
+  const process = defineProcess('mail', { tag: 'appointment', segments: 1 })
+    .on(Booked, async () => {
+      started.open()
+      await erased.opened
+    })
+    .effect(MailRequested, {
+      run: ({ to }) => (to === 'hangs' ? answered.opened : undefined),
+      failed() {},
+      timeout: '1h'
+    })
+  const mail = (appointment: string) => MailRequested({ appointment, to: appointment })
+  await events.append([mail('gone'), Booked(bookingOf('a')), mail('hangs')])
+  const running = await events.start(process)
+  await started.opened
+  await events.erase({ appointment: 'gone' }, [MailRequested, process])
+  erased.open()
+  await t.resolves(running.reached((await events.append([mail('other')])).marker))
+  answered.open()
+})
+
+t.test('an outcome that cannot be stored at the moment is kept, and the effect is not repeated', async t => {
+  const { server, events, errors, typesOf } = await open(t)
+  let runs = 0
+  await events.append([Booked(bookingOf('a')), { type: 'Big', tags: { x: 'y' }, data: 'x'.repeat(2e6) }])
+  await server.run('update-context', '-c', 'default', '-prop', 'storage.quota=1MB')
+  await until('appends are refused', () =>
+    events.append([Reminded({ appointment: 'x' })]).then(
+      () => false,
+      () => true
+    )
+  )
+  const running = await events.start(
+    defineProcess('payments', { tag: 'appointment' }).effect(Booked, {
+      run({ appointment }) {
+        runs++
+        return Captured({ appointment })
+      },
+      failed() {}
+    })
+  )
+  await until('storing has failed twice', () => errors.filter(error => /quota/.test(error)).length >= 2)
+  await server.run('update-context', '-c', 'default', '-prop', 'storage.quota=')
+  await running.reached()
+  t.same([runs, await typesOf('a')], [1, ['Booked', 'Captured']])
 })
 
 t.test('a shutdown also waits for an effect in the background', async t => {

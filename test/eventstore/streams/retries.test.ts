@@ -38,8 +38,8 @@ function runOn(client: StreamClient, token: number) {
   return fail(client, token, HOUR_MS, false, '')
 }
 
-async function endAttempt(client: StreamClient, token: number): Promise<number[]> {
-  client.send({ $case: 'attemptEnded', value: token })
+async function reportAttempt(client: StreamClient, token: number, afterMs = 0): Promise<number[]> {
+  client.send({ $case: 'runningAttempt', value: { token, afterMs } })
   await runPendingWork()
   return client.tokens
 }
@@ -127,20 +127,33 @@ t.test('a slow attempt holds up only its key, and counts only once it has failed
   await drain(client)
   t.match(await parkedOf(fixture), [{ token: 3, attempts: 0, error: '', isRunning: true }, { behind: 3 }, {}])
   t.equal(await findings(fixture), '')
-  await fixture.pass(HOUR_MS)
-  t.same(await runOn(client, 3), [], 'it can be renewed')
+  await fixture.pass(HOUR_MS - 1000)
+  await reportAttempt(client, 3, HOUR_MS)
+  await fixture.pass(HOUR_MS - 1000)
+  t.same(client.tokens, [], 'a report defers it')
+  await fixture.pass(1000)
+  t.same(client.tokens, [3], 'silence does not')
+  t.same(await runOn(client, 3), [])
 
-  t.same(await endAttempt(client, 3), [3])
+  t.same(await reportAttempt(client, 3), [3])
   await fail(client, 3, 1000)
   t.match(await parkedOf(fixture), [{ token: 3, attempts: 1, error: 'boom', isRunning: undefined }])
-  t.same(await endAttempt(client, 3), [], 'a late report does not shorten the backoff')
+  t.same(await reportAttempt(client, 3), [], 'a late report does not shorten the backoff')
 
   await fixture.pass(1000)
   await runOn(client, 3)
   t.match(await parkedOf(fixture), [{ token: 3, attempts: 1, error: 'boom', isRunning: true }])
-  await endAttempt(client, 3)
+  await reportAttempt(client, 3)
   t.same(await drain(client), [3, 13, 23])
   t.same(await parkedOf(fixture), [])
+})
+
+t.test('an attempt that has ended goes before new events and other retries', async t => {
+  const { client } = await open()
+  await runOn(client, 0)
+  await fail(client, 1, 0)
+  await reportAttempt(client, 0)
+  t.same(await runOn(client, 2), [0])
 })
 
 t.test('at the limit, a slow attempt keeps its segment', async t => {
@@ -260,7 +273,7 @@ t.test('whatever fails, each event is handled once, and in the order of its key'
       if (action === 'wait') await fixture.pass(1000)
       else if (action === 'append') await fixture.append(7)
       else if (action === 'retry') await change(fixture, { $case: 'retry', value: -1 })
-      else if (action === 'end') for (const token of slow.splice(0)) await endAttempt(client, token)
+      else if (action === 'end') for (const token of slow.splice(0)) await reportAttempt(client, token)
       else if (action === 'resize')
         await fixture.streams.update('s', { name: '', segments: (fixture.segments.length % 3) + 1 })
       else if (action === 'reconnect') {

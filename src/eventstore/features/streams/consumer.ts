@@ -1,5 +1,5 @@
 import type { Clock, Reservation, Timer } from '../../../kernel/index.js'
-import type { NextAttempt } from '../../../wire/generated/stream-control.js'
+import type { NextAttempt, RunningAttempt } from '../../../wire/generated/stream-control.js'
 import type { MessageBatch } from '../../../wire/grpc/index.js'
 import type { Lease, LeaseHolder } from './lease.js'
 import type { ProgressWriter } from './progress-writer.js'
@@ -35,7 +35,7 @@ interface JoinedStream {
   readonly clock: Clock
   readonly leases: ReadonlyMap<number, Lease>
   readonly progress: Pick<ProgressWriter, 'report' | 'reportSeek' | 'reportStall' | 'flush'>
-  readonly retries: Pick<RetryScheduler, 'parkSuspect' | 'attemptEnded'>
+  readonly retries: Pick<RetryScheduler, 'parkSuspect' | 'rescheduleRunning'>
   wake(): void
   advanced(): void
   reconcile(): void
@@ -159,9 +159,8 @@ export class Consumer implements LeaseHolder {
     else progress.reportStall(lease, error || undefined)
   }
 
-  /** Called when an attempt that has gone on without its lease has ended. */
-  attemptEnded(token: number): void {
-    if (!this.isDisconnected) this.delivery.retries.attemptEnded(token)
+  reportRunning(attempt: RunningAttempt): void {
+    if (!this.isDisconnected) this.delivery.retries.rescheduleRunning(attempt)
   }
 
   /** Offers the client's segments to the others, which may run a release that can handle their events. */

@@ -111,9 +111,9 @@ export class ProgressWriter {
     for (const [key, progress] of this.#pending) {
       const { error, parked, retry } = progress
       if (error) this.#pending.set(key, { ...progress, error: ERASED_TEXT })
-      else if (parked?.error || parked?.isRunning)
+      else if (parked?.error)
         this.#pending.set(key, { ...progress, parked: { ...parked, error: ERASED_TEXT } })
-      else if (retry?.kind === 'failed' && (retry.error || retry.isRunning))
+      else if (retry?.kind === 'failed' && retry.error)
         this.#pending.set(key, { ...progress, retry: { ...retry, error: ERASED_TEXT } })
     }
   }

@@ -1,11 +1,11 @@
 import { type Clock, DelayedTask } from '../../../kernel/index.js'
-import type { NextAttempt } from '../../../wire/generated/stream-control.js'
+import type { NextAttempt, RunningAttempt } from '../../../wire/generated/stream-control.js'
 import { readKeyHash } from './event-partitioner.js'
 import { FeedReader, type FeedReaderDeps } from './feed-reader.js'
 import type { Lease } from './lease.js'
 import { ParkedQueue } from './parked-queue.js'
 import type { ProgressWriter, ProgressWriterDeps } from './progress-writer.js'
-import { ERASED_TEXT, PARKED_ERROR_BYTES_MAX, retainedText } from './retained-text.js'
+import { PARKED_ERROR_BYTES_MAX, retainedText } from './retained-text.js'
 import { sampleIntervalMs } from './stream-options.js'
 import {
   RETRY_FEATURE_VERSION,
@@ -120,8 +120,8 @@ export class RetryScheduler {
     const requester = { context: this.deps.store.name, caller: consumer.caller, memory: consumer.memory }
     const keyHash = await readKeyHash(record.definition, this.deps.options.selector, token, read, requester)
     const isCurrent = this.stream.leases.get(segment) === lease && lease.suspect?.token === token
-    const isErased = token <= lease.sentBeforeErasureToken
     const isRunning = error === ''
+    const isErased = !isRunning && token <= lease.sentBeforeErasureToken
     // Only failed events may exceed the limit, because that stops the stream.
     const isFull = this.room <= (isRunning ? 0 : -STALLS_MAX)
     if (keyHash === undefined || !isCurrent || isErased || isFull) return false
@@ -137,25 +137,29 @@ export class RetryScheduler {
     return true
   }
 
-  /** Makes a running event due, so that its client can report the outcome. Any other event is left as it is. */
-  attemptEnded(token: number): void {
+  /** Sets when a running event is delivered again. Any other event is left as it is. */
+  rescheduleRunning({ token, afterMs }: RunningAttempt): void {
     const { queue } = this
     const event = queue.get(token)
-    const nowMs = this.#clock.now()
-    if (!event?.isRunning || (event.retryAtMs ?? 0) <= nowMs) return
-    const { error, attempts, stopsSegment } = event
-    const schedule = { retryAtMs: nowMs, stopsSegment, isRunning: true }
+    // Repeated reports of an attempt's end must not make it lose its turn.
+    if (!event?.isRunning || (afterMs <= 0 && (event.retryAtMs ?? 0) <= this.#clock.now())) return
+    const { attempts, stopsSegment = false } = event
+    const schedule = this.#scheduleOf({ afterMs, stopsSegment }, true)
     const place = { generation: this.#record!.generation, segment: queue.segmentOf(event) }
-    this.stream.progress.reportRetry(place, token, { kind: 'failed', error, attempts, ...schedule })
+    this.stream.progress.reportRetry(place, token, {
+      kind: 'failed',
+      error: event.error,
+      attempts,
+      ...schedule
+    })
     this.stream.reconcile()
   }
 
   /** Returns the outcome of a retry whose lease has ended without an acknowledgement. */
   failureOf(retry: NonNullable<Lease['retry']>): RetryOutcome {
-    const { token, attempts, next, isRunning = false } = retry
+    const { token, error, attempts, next, isRunning = false } = retry
     const event = this.queue.get(token)
-    if (event?.keyHash === undefined) return { kind: 'failed', error: retry.error }
-    const error = errorAfter(retry, event)
+    if (event?.keyHash === undefined) return { kind: 'failed', error }
     if (next !== undefined)
       return {
         kind: 'failed',
@@ -191,31 +195,20 @@ export class RetryScheduler {
 
   /**
    * An event that its segment has yet to pass would be delivered twice. And each failed retry ends the lease, so a lease reads new events
-   * first, or events that keep failing could starve them.
+   * first, or events that keep failing could starve them. A running event takes no time, and its client keeps the outcome only for a while.
    */
-  #mayRetry(segment: number, { token, keyHash }: ParkedEvent): boolean {
+  #mayRetry(segment: number, { token, keyHash, isRunning }: ParkedEvent): boolean {
     const lease = this.stream.leases.get(segment)
     if (lease === undefined || keyHash === undefined) return true
     if (lease.awaitsSeek || token >= lease.nextToken) return false
-    return lease.hasRead || lease.nextToken > this.deps.store.lastToken()
+    return isRunning || lease.hasRead || lease.nextToken > this.deps.store.lastToken()
   }
 }
 
-/**
- * Returns the error to store after a retry, or undefined to keep the event's. On a running event, `ERASED_TEXT` means that the attempt began
- * before an erasure, so its error may quote what has been erased. An attempt that has begun since must not inherit that mark.
- */
-function errorAfter(
-  { error, isRunning }: NonNullable<Lease['retry']>,
-  event: ParkedEvent
-): string | undefined {
-  if (event.error !== ERASED_TEXT) return error
-  if (event.isRunning) return ERASED_TEXT
-  return isRunning ? (error ?? '') : error
-}
-
-function isDueEarlier({ retryAtMs = 0 }: ParkedEvent, other: ParkedEvent | undefined): boolean {
-  return other === undefined || retryAtMs < (other.retryAtMs ?? 0)
+function isDueEarlier(event: ParkedEvent, other: ParkedEvent | undefined): boolean {
+  if (other === undefined) return true
+  if (event.isRunning !== other.isRunning) return event.isRunning === true
+  return (event.retryAtMs ?? 0) < (other.retryAtMs ?? 0)
 }
 
 function retryOf({ token, attempts }: ParkedEvent): Lease['retry'] {

@@ -165,6 +165,9 @@ export class StreamDelivery {
       lease.sentBeforeErasureToken = lease.sentToken
       if (lease.isRetrying) lease.retry!.error = ERASED_TEXT
     }
+    // An attempt can outlive its lease, and then only its client knows when it began.
+    const notice = encodeMessage(StreamSignal, { segment: -1, type: undefined, isErasure: true })
+    for (const consumer of this.#consumers) if (consumer.addsTypes) consumer.send(notice)
   }
 
   /** Called when a segment has handled or passed over events. */

@@ -206,13 +206,10 @@ export function rescheduled(
   }
 }
 
-/**
- * Returns the record with `text` in place of the errors about events before a token. An event that is running gets it too, in place of the error
- * that may follow. Returns the same object if there are none.
- */
+/** Returns the record with `text` in place of the errors about events before a token. Returns the same object if there are none. */
 export function withErrorsReplaced(record: StreamRecord, beforeToken: number, text: string): StreamRecord {
-  const isAffected = ({ token, error, isRunning }: Pick<ParkedEvent, 'token' | 'error' | 'isRunning'>) =>
-    token < beforeToken && (error !== '' || isRunning) && error !== text
+  const isAffected = ({ token, error }: { token: number; error: string }) =>
+    token < beforeToken && error !== '' && error !== text
   const segments = Object.keys(record.errors).filter(segment =>
     isAffected({ token: record.positions[+segment]! + 1, error: record.errors[+segment]! })
   )
