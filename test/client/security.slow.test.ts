@@ -16,7 +16,7 @@ t.test('a secured node', async t => {
   const directory = testDirectory(t)
   const authority = new TestAuthority(directory)
   const untrusted = new TestAuthority(directory, 'other')
-  const { certificate, key } = authority.write('node', { hosts: ['localhost', 'node.example'] })
+  const { certificate, key } = authority.write('node', { hosts: ['localhost', 'node.example', '127.0.0.1'] })
   const server = await ServerProcess.start({
     directory,
     properties: {
@@ -54,6 +54,13 @@ t.test('a secured node', async t => {
     t.match(await failure(append({ tls: true })), { message: /certificate/ })
     const servers = [`127.0.0.1:${server.grpcPort}`]
     await t.resolves(append({ servers, tls: { ca, servername: 'node.example' } }))
+  })
+
+  await t.test('a node that is reached by its IP address needs a certificate for that address', async t => {
+    const at = (host: string) => ({ servers: [`${host}:${server.grpcPort}`], direct: true })
+    await t.resolves(append(at('127.0.0.1')))
+    t.match(await failure(append(at('127.0.0.2'))), { message: /127\.0\.0\.2 is not in the cert/ })
+    await t.resolves(append({ ...at('127.0.0.2'), tls: { ca, servername: '127.0.0.1' } }))
   })
 
   await t.test('each address of a DNS name must have a certificate for that name', async t => {

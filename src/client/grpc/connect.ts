@@ -19,6 +19,7 @@ import { type ResolvedOptions, resolveOptions } from '../options.js'
 import type { Schema } from '../types.js'
 import { ClusterChannel } from './cluster-channel.js'
 import type { ConnectOptions, TlsOptions } from './connect-options.js'
+import { allowAddresses } from './tls-credentials.js'
 
 const MEMBERS = [
   'servers',
@@ -110,9 +111,10 @@ function secureCredentials(tls: TlsOptions = {}): ChannelCredentials {
   if ((tls.cert === undefined) !== (tls.key === undefined))
     throw new TypeError('tls.cert and tls.key must be given together')
   try {
-    return credentials.createFromSecureContext(createSecureContext(tls), {
-      rejectUnauthorized: tls.rejectUnauthorized !== false
-    })
+    const rejectUnauthorized = tls.rejectUnauthorized !== false
+    return allowAddresses(
+      credentials.createFromSecureContext(createSecureContext(tls), { rejectUnauthorized })
+    )
   } catch (cause) {
     throw new TypeError(`tls is not valid: ${reasonOf(cause)}`, { cause })
   }

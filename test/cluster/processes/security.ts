@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { credentials } from '@grpc/grpc-js'
 import type { AdminClientOptions } from '../../../src/cli/commands/admin/admin-client.js'
 import type { ConnectOptions } from '../../../src/client/entry.js'
+import { allowAddresses } from '../../../src/client/grpc/tls-credentials.js'
 import type { Credentials } from '../../support/bytes-client.js'
 import { TestAuthority } from '../../support/certificates.js'
 
@@ -39,7 +40,7 @@ export class Security {
       [`${ACCESS}.admin-token`]: ADMIN_TOKEN
     }
     const ca = Buffer.from(this.#authority.issued.certificate)
-    this.client = { channel: credentials.createSsl(ca), token: CLIENT_TOKEN }
+    this.client = { channel: allowAddresses(credentials.createSsl(ca)), token: CLIENT_TOKEN }
     this.clientOptions = { tls: { ca }, token: CLIENT_TOKEN }
     this.operator = { tls: { ca, rejectUnauthorized: true }, token: ADMIN_TOKEN }
   }
