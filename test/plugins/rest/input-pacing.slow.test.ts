@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { connect } from 'node:net'
 import { text } from 'node:stream/consumers'
 import t, { type Test } from 'tap'
-import { Scheduler } from '../../../src/kernel/index.js'
+import { Scheduler, systemClock } from '../../../src/kernel/index.js'
 import { MIB, smallAdmission } from '../../support/admission.js'
 import { until } from '../../support/until.js'
 import { listener, textRoute } from './fixtures.js'
@@ -12,9 +12,14 @@ const HEAD =
 const TINY_CHUNKS = `${HEAD}${'1\r\na\r\n'.repeat(10_000)}0\r\n\r\n`
 
 /** Opens connections and waits until the server has accepted them, so that their input can arrive in one event loop iteration. */
-async function open(t: Test, connections: number, memoryBytesMax: number) {
+async function open(
+  t: Test,
+  connections: number,
+  memoryBytesMax: number,
+  options: { scheduler?: Scheduler } = {}
+) {
   const admission = smallAdmission(memoryBytesMax)
-  const http = listener(t, { admission, connectionsMax: 1000 })
+  const http = listener(t, { admission, connectionsMax: 1000, ...options })
   await http.listen([
     textRoute('/upload', 'done', { method: 'POST' }),
 
@@ -27,7 +32,13 @@ async function open(t: Test, connections: number, memoryBytesMax: number) {
 }
 
 t.test('a small request overtakes input that is expensive to parse', async t => {
-  const { sockets, memory } = await open(t, 21, 256 * MIB)
+  // This clock advances with each slice of input. On the real one, a fast machine parses a whole request in one turn.
+  let nowMs = 0
+  const scheduler = new Scheduler({
+    monotonicMs: () => (nowMs += 0.25),
+    defer: task => systemClock.defer(task)
+  })
+  const { sockets, memory } = await open(t, 21, 256 * MIB, { scheduler })
   const finished: number[] = []
   await Promise.all(
     sockets.map(async (socket, index) => {
