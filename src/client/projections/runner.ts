@@ -103,11 +103,11 @@ export abstract class Runner {
       target ??= await abortable(this.reader.head(expired.signal), signals)
       for (let delayMs = 1; ; delayMs = Math.min(1.5 * delayMs, POLL_MS_MAX)) {
         this.#polling ??= this.#poll()
-        status = await abortable(this.#polling, signals)
+        let polled = await abortable(this.#polling, signals)
         // The failure of one entity must not hold up the readers of all others.
-        if (marker !== undefined && status.marker >= target && status.waiting)
-          status = await abortable(this.#read(marker), signals)
-        if (status.waiting && status.waiting.marker < target) status = status.waiting
+        if (marker !== undefined && polled.marker >= target && polled.waiting)
+          polled = await abortable(this.#read(marker), signals)
+        status = polled.waiting && polled.waiting.marker < target ? polled.waiting : polled
         if (status.marker >= target) return
         await sleep(clock, delayMs, signals)
       }

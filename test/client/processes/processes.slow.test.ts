@@ -312,6 +312,10 @@ t.test('an effect that hangs holds up only its own entity, and runs once', async
   await running.reached((await events.append([Booked(bookingOf('other'))])).marker)
   t.same(await typesOf('other'), ['Booked', 'Captured'])
   await t.rejects(running.reached(slow.marker, { timeout: 300 }), /Event 0 is still being handled/)
+  const reasons: string[] = []
+  for (let timeout = 1; timeout <= 40; timeout++)
+    await running.reached(slow.marker, { timeout }).catch(({ message }) => reasons.push(message))
+  t.notMatch(reasons.join(), /Segment 0 is at/, 'whenever it times out, it does not blame the segment')
   t.match(await server.run('streams', 'list', 'payments'), /\n0 .* 0 +running *\n1 .* after 0/)
   t.notMatch(await server.run('streams'), /failing/)
   await t.rejects(server.run('streams', 'skip', 'payments', '--yes'), /not known to be stuck/)
