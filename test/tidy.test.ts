@@ -23,13 +23,14 @@ t.test('sleeps and mutexes come from src/kernel/async', t => {
   // These must keep the process alive while they wait, which the timers of a Clock do not. The client cannot import the kernel.
   const mayUseNodeTimers =
     /^(src\/(cli|client)|plugins\/(journal|rocksdb|add-ons\/(diagnose|erase|import-export|[^/]+\/commands)))\//
+  const clientMutex = 'src/client/calls/waiting.ts'
   const inlineSleep =
     /new Promise(<\w+>)?\((setImmediate\)|\(?(\w+)\)? =>[\s{]*(void )?[\w.#]*(after|defer|setTimeout|setImmediate)\([^\n]*\b\3\b)/
   const promiseChain = /(#\w+)[^\n]*= Promise\.resolve\(\)\n[\s\S]*this\.\1\s*\.then\(/
   for (const { file, text } of code.filter(({ file }) => !exempt.test(file))) {
     if (inlineSleep.test(text) || (text.includes('node:timers/promises') && !mayUseNodeTimers.test(file)))
       t.fail(`${file}: use sleep or yieldToEventLoop`)
-    if (promiseChain.test(text) && !text.includes('class Mutex')) t.fail(`${file}: use Mutex`)
+    if (promiseChain.test(text) && file !== clientMutex) t.fail(`${file}: use Mutex`)
   }
   t.end()
 })

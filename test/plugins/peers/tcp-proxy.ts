@@ -33,7 +33,7 @@ export class TcpProxy {
   }
 
   breakAll(): void {
-    // Node.js 20 never closes a socket that is reset while it is ending.
+    // Node.js never closes a socket that is reset while it is ending.
     for (const socket of this.#sockets) socket.writableEnded ? socket.destroy() : socket.resetAndDestroy()
   }
 

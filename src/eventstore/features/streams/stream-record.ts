@@ -75,7 +75,7 @@ export interface Stall {
 export type RetryOutcome =
   | { readonly kind: 'handled' }
   | ({
-      /** The event stays parked. */
+      /** The event stays parked, also if its attempt is still running. Log entries of release 0.5 have this name. */
       readonly kind: 'failed'
       readonly error?: string | undefined
       readonly attempts?: number

@@ -23,7 +23,7 @@ export interface SigningKey {
 }
 
 export function newKey(): SigningKey {
-  // A generated KeyObject shares a lock with the job that made it. Node 20 deadlocks if it collects that job during an export as JWK.
+  // A generated KeyObject shares a lock with the job that made it. If that job is collected during an export as JWK, Node.js can deadlock.
   const { privateKey: pem } = generateKeyPairSync('rsa', {
     modulusLength: 2048,
     publicKeyEncoding: { type: 'spki', format: 'pem' },
