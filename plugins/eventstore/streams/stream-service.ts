@@ -298,6 +298,7 @@ export class OpenStreamCall implements StreamListener {
       consumer?.reportError(segment, error, suspect, nextAttempt)
       if (declines) consumer?.decline()
     } else if (request?.$case === 'runningAttempt') consumer?.reportRunning(request.value)
+    else if (request?.$case === 'leave') void this.#joining?.then(() => this.#consumer?.leave())
     else if (request?.$case === 'seek') {
       const { segment, token } = request.value
       consumer?.seek(segment, Math.min(Math.max(token, 0) - 1, this.store.lastToken()))

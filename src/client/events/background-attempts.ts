@@ -1,14 +1,14 @@
-import { onAbort, within } from '../calls/waiting.js'
+import { within } from '../calls/waiting.js'
 import type { Clock, StoredEvent } from '../types.js'
 
 /** How long an attempt may hold up its segment. */
-export const FOREGROUND_MS = 1000
+const FOREGROUND_MS = 1000
 /** The server delivers the event again after this time without a report, so that is how long it waits if this instance dies. */
 export const SILENCE_MS = 10_000
 const REPORT_INTERVAL_MS = 3000
 /** The outcome is dropped after this time, because the event has evidently gone to another instance. */
 const OUTCOME_KEPT_MS = 20_000
-/** Further attempts hold up their segments, which spares a provider that has stopped answering. */
+/** Further attempts hold up their segments for as long as they have them, which spares a provider that has stopped answering. */
 const ATTEMPTS_MAX = 100
 
 type Event = Pick<StoredEvent, 'position' | 'id'>
@@ -33,11 +33,13 @@ export class BackgroundAttempts {
 
   constructor(
     private readonly clock: Clock,
-    /** Aborts the attempts that are in the background. */
-    private readonly stop: AbortSignal,
     /** Asks the server to deliver an event again after this time. */
     private readonly report: (position: number, afterMs: number) => void
   ) {}
+
+  get isEmpty(): boolean {
+    return this.#attempts.size === 0
+  }
 
   received(event: Event): void {
     this.#current.add(event)
@@ -55,13 +57,13 @@ export class BackgroundAttempts {
 
   /**
    * Starts the attempt with this number, unless it is in the background already. Resolves with `running` if it goes on there, and otherwise
-   * settles as the attempt does. `lease` aborts it only while it is in the foreground.
+   * settles as the attempt does. `lease` is aborted once the segment has to be given up.
    */
   async run(
     event: Event,
     number: number,
     lease: AbortSignal,
-    start: (signal: AbortSignal) => Promise<void>
+    start: () => Promise<void>
   ): Promise<'running' | undefined> {
     // After a recovery, a position can belong to another event.
     const key = `${event.position}/${number}/${event.id}`
@@ -72,20 +74,14 @@ export class BackgroundAttempts {
       if (!this.mayQuote(known.event)) this.#current.delete(event)
       return known.outcome.then(() => undefined)
     }
-    const aborted = new AbortController()
-    const leaveLease = onAbort([lease], reason => aborted.abort(reason))
-    try {
-      const outcome = start(aborted.signal)
-      const done = outcome.then(() => true)
-      while (!(await within(this.clock, FOREGROUND_MS, done))) {
-        if (lease.aborted || this.#attempts.size >= ATTEMPTS_MAX) continue
-        this.#keep(key, { event, outcome }, aborted)
-        return 'running'
-      }
-      return undefined
-    } finally {
-      leaveLease()
+    const outcome = start()
+    const done = outcome.then(() => true)
+    while (!(await within(this.clock, FOREGROUND_MS, done))) {
+      if (this.#attempts.size >= ATTEMPTS_MAX && !lease.aborted) continue
+      this.#keep(key, { event, outcome })
+      return 'running'
     }
+    return undefined
   }
 
   /** Reports all attempts now, and then regularly while there are any. */
@@ -118,12 +114,10 @@ export class BackgroundAttempts {
     this.#nextReport ??= this.clock.after(REPORT_INTERVAL_MS, () => this.reportAll())
   }
 
-  #keep(key: string, attempt: Attempt, aborted: AbortController): void {
+  #keep(key: string, attempt: Attempt): void {
     this.#attempts.set(key, attempt)
     this.#scheduleReport()
-    const stopListening = onAbort([this.stop], reason => aborted.abort(reason))
     const end = () => {
-      stopListening()
       attempt.expiry = this.clock.after(OUTCOME_KEPT_MS, () => this.#forget(key))
       this.report(attempt.event.position, 0)
     }

@@ -256,6 +256,7 @@ export class EventsClient {
       events: this as unknown as Host['events'],
       commands,
       clock: session.options.clock,
+      closing: session.closing,
       report: error => session.report(error)
     }
     return createRunner(session, this.#reader, definition, host)

@@ -25,7 +25,7 @@ import {
 import { MyelinError } from '../errors.js'
 import { heldBytesOf } from '../messages.js'
 import type { StoredEvent, SubscribeOptions } from '../types.js'
-import { BackgroundAttempts, FOREGROUND_MS, SILENCE_MS } from './background-attempts.js'
+import { BackgroundAttempts, SILENCE_MS } from './background-attempts.js'
 import { Backlog, BacklogTotals } from './backlog.js'
 import { blame, type Party } from './blame.js'
 import { headOf, trackingHistory } from './history.js'
@@ -64,7 +64,10 @@ export interface SubscriptionHooks {
   readonly blame?: (error: unknown) => Party
   /** Returns what the server is to do with an event that has failed. Each event then has `attempts` once it has failed. */
   readonly nextAttempt?: (failure: Failure) => NextAttempt
-  /** Returns whether a slow attempt may go on in the background, while the events of other sequence keys are handled. It needs `isOneByOne`. */
+  /**
+   * Returns whether a slow attempt may go on in the background, while the events of other sequence keys are handled. It needs `isOneByOne`.
+   * The handler's signal is then aborted by a stop, but not by the end of the lease.
+   */
   readonly mayRunInBackground?: (event: StoredEvent) => boolean
   /** Whether the types of the filter are added to those of an existing stream. */
   readonly addsTypes?: boolean
@@ -84,6 +87,8 @@ export interface SubscriptionHooks {
 interface Lease {
   readonly backlog: Backlog
   readonly revocation: AbortController
+  /** Whether the server has assigned the segment to this client again. A report would then be taken for one about the new lease. */
+  isReplaced: boolean
   /** Ends the call. The next one continues behind the events that have been acknowledged. */
   reopen(): void
 }
@@ -98,7 +103,7 @@ export class Subscription {
   readonly #monitor = new Monitor()
   readonly #totals = new BacklogTotals()
   /** The latest worker of each segment. A new worker waits for the previous one, so a segment's batches never overlap in this process. */
-  readonly #workers = new Map<number, Promise<void>>()
+  readonly #workers = new Map<number, { readonly lease: Lease; readonly done: Promise<void> }>()
   readonly #background: BackgroundAttempts
   /** The call that is open, if there is one. */
   #call: Call<StreamRequest, unknown> | undefined
@@ -118,7 +123,7 @@ export class Subscription {
     const { from = 0, segments = hooks.segments ?? 1, filter = '', batchSize = 100 } = options
     this.#batchSize = checkInteger('batchSize', batchSize, 1, 10_000)
     this.#retry = new EndlessRetry(session, this.#stop.signal)
-    this.#background = new BackgroundAttempts(session.options.clock, this.#stop.signal, (token, afterMs) =>
+    this.#background = new BackgroundAttempts(session.options.clock, (token, afterMs) =>
       this.#call?.write({ request: { $case: 'runningAttempt', value: { token, afterMs } } })
     )
     this.#seen = hooks.seen ?? { history: '' }
@@ -162,7 +167,7 @@ export class Subscription {
     } finally {
       stopListening()
       this.#stop.abort()
-      await Promise.all(this.#workers.values())
+      await this.#workersDone()
       await this.#background.close()
     }
   }
@@ -181,7 +186,7 @@ export class Subscription {
       if (isLeaving) return
       isLeaving = true
       for (const lease of leases.values()) this.#revoke(lease)
-      void this.#finishWork().then(() => {
+      void this.#finishWork(call).then(() => {
         if (this.#call === call) this.#call = undefined
         call.end()
       })
@@ -225,24 +230,31 @@ export class Subscription {
     }
   }
 
-  /** Waits for the workers. Attempts in the background get only a moment to react to a stop, because the call still holds its segments. */
-  async #finishWork(): Promise<void> {
-    const { clock } = this.session.options
-    const background = this.#stop.signal.aborted && within(clock, FOREGROUND_MS, this.#background.ended())
-    await Promise.all([...this.#workers.values(), background])
+  /** Waits for the workers. A stop then hands the segments over, and keeps reporting the attempts in the background until they have ended. */
+  async #finishWork(call: Call<StreamRequest, unknown>): Promise<void> {
+    await this.#workersDone()
+    if (this.#stop.signal.aborted && !this.#background.isEmpty) {
+      call.write({ request: { $case: 'leave', value: {} } })
+      await this.#background.ended()
+    }
     this.#background.reportAll()
+  }
+
+  async #workersDone(): Promise<void> {
+    await Promise.all(this.#workers.values().map(({ done }) => done))
   }
 
   #acquire(call: Call<StreamRequest, unknown>, segment: number, reopen: () => void): Lease {
     const grant = (requests: number) =>
       call.write({ request: { $case: 'requests', value: { segment, requests } } })
     const backlog = new Backlog(this.#totals, this.#batchSize, grant)
-    const lease: Lease = { backlog, revocation: new AbortController(), reopen }
-    const previous = this.#workers.get(segment) ?? Promise.resolve()
-    this.#workers.set(
-      segment,
-      previous.then(() => this.#work(call, segment, lease)).finally(() => backlog.close())
-    )
+    const lease: Lease = { backlog, revocation: new AbortController(), isReplaced: false, reopen }
+    const previous = this.#workers.get(segment)
+    if (previous !== undefined) previous.lease.isReplaced = true
+    const done = Promise.resolve(previous?.done)
+      .then(() => this.#work(call, segment, lease))
+      .finally(() => backlog.close())
+    this.#workers.set(segment, { lease, done })
     this.#background.reportEnded()
     return lease
   }
@@ -308,10 +320,13 @@ export class Subscription {
       const isIsolated = batch.length === 1
       const report = (error: string, details?: Pick<SegmentError, 'declines' | 'nextAttempt'>) => {
         const suspect = { token: event.position, type: event.type, id: event.id, isIsolated, attempts }
-        if (!signal.aborted)
+        if (!lease.isReplaced)
           call.write({ request: { $case: 'error', value: { segment, error, suspect, ...details } } })
       }
-      const slow = attempts > 0 ? undefined : clock.after(SLOW_BATCH_MS, () => report(''))
+      const reportSlow = () => {
+        if (!signal.aborted) report('')
+      }
+      const slow = attempts > 0 ? undefined : clock.after(SLOW_BATCH_MS, reportSlow)
       const memory = this.session.reserve()
       try {
         if ((await this.#attempt(batch, { segment, signal, ...(memory && { memory }) })) === 'running') {
@@ -354,8 +369,8 @@ export class Subscription {
   async #attempt(...[batch, info]: Parameters<BatchHandler>): Promise<'running' | undefined> {
     const event = batch[0]!
     if (!this.hooks.mayRunInBackground?.(event)) return void (await this.handle(batch, info))
-    return this.#background.run(event, failedAttemptsOf(event) + 1, info.signal, async signal => {
-      await this.handle(batch, { ...info, signal })
+    return this.#background.run(event, failedAttemptsOf(event) + 1, info.signal, async () => {
+      await this.handle(batch, { ...info, signal: this.#stop.signal })
     })
   }
 

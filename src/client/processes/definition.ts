@@ -42,7 +42,10 @@ export interface StepContext<Value, Values = unknown> {
 export interface EffectOptions<Data, Value, Values = unknown> {
   /** Returns further states to read, such as that of another entity. */
   readonly states?: ((data: Data) => States<Values>) | undefined
-  /** Does the work, and returns its result, usually an event. **It can run twice**, so pass `idempotencyKey` on. `attempt` counts from 1. */
+  /**
+   * Does the work, and returns its result, usually an event. **It can run twice**, so pass `idempotencyKey` on. `attempt` counts from 1.
+   * `signal` is aborted after `timeout`, and when the client is closed.
+   */
   run(
     data: Data,
     context: StepContext<Value, Values> & {

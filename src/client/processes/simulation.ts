@@ -57,6 +57,7 @@ export class Simulation {
       events: { ...decider, source: source as never, schedule, cancelSchedule },
       commands: { dispatch: async command => this.commands.push(command) as never },
       clock: { now: () => this.#nowMs, after: (delayMs, task) => clock.after(delayMs, task) },
+      closing: new AbortController().signal,
       report() {}
     }
   }
@@ -107,9 +108,7 @@ export class Simulation {
       await handle(await reader.parse(event), context)
       this.#deliveries.splice(this.#deliveries.indexOf(delivery), 1)
     } catch (error) {
-      const { cause } = Object(error)
-      if (!(error instanceof EffectFailure) || ['TypeError', 'ReferenceError'].includes(cause?.name))
-        throw error
+      if (!(error instanceof EffectFailure) || looksLikeBug(error.cause)) throw error
       event.attempts = (event.attempts ?? 0) + 1
       delivery.dueMs = this.#nowMs + delayAfter(event.attempts, this.process.effects.get(event.type)!)!
     }
@@ -120,4 +119,10 @@ export class Simulation {
     this.#schedules.delete(key)
     return this.append({ ...event, timestamp: this.#nowMs })
   }
+}
+
+/** `fetch` reports an outage with a `TypeError`. */
+function looksLikeBug(error: unknown): boolean {
+  const { name, message } = Object(error)
+  return ['TypeError', 'ReferenceError'].includes(name) && message !== 'fetch failed'
 }

@@ -29,6 +29,8 @@ export interface Host {
   readonly events: Decider & Pick<Events, 'source' | 'schedule' | 'cancelSchedule'>
   readonly commands: Pick<Commands, 'dispatch'>
   readonly clock: Pick<Clock, 'now' | 'after'>
+  /** Aborted once the client is being closed. */
+  readonly closing: AbortSignal
   /** Passes an error to the application's `onError`. */
   report(error: unknown): void
 }
@@ -40,6 +42,7 @@ export interface Step {
   readonly event: StoredEvent
   /** The name of the event's context. */
   readonly context: string
+  /** For an effect or a command, it is aborted when the process is stopped. */
   readonly signal: AbortSignal
 }
 
@@ -90,12 +93,12 @@ export async function runEffect(step: Step, states: NamedStates, effect: Effect)
   const attempt = failedAttemptsOf(step.event) + 1
   let outcome: () => Awaitable<Actions>
   try {
-    const result = await withTimeout(step, effect.timeoutMs, signal =>
+    const result = await withTimeout(step.host, effect.timeoutMs, signal =>
       effect.run(values, { idempotencyKey, attempt, signal })
     )
     outcome = () => result
   } catch (error) {
-    const isFinal = error instanceof Rejection || (attempt >= effect.attempts && !step.signal.aborted)
+    const isFinal = error instanceof Rejection || (attempt >= effect.attempts && !step.host.closing.aborted)
     if (!isFinal)
       throw new EffectFailure(`Attempt ${attempt} of the effect failed: ${reasonOf(error)}`, { cause: error })
     outcome = () => effect.failed(values, error)
@@ -180,9 +183,9 @@ function listOf(actions: Actions): readonly Action[] {
   return actions === undefined ? [] : [actions].flat()
 }
 
-/** A shutdown only aborts the signal and waits, so that an outcome is not thrown away. The timeout also stops waiting. */
+/** Closing the client only aborts the signal and waits, so that an outcome is not thrown away. The timeout also stops waiting. */
 async function withTimeout<T>(
-  { host, signal }: Step,
+  host: Host,
   timeoutMs: number,
   run: (signal: AbortSignal) => Awaitable<T>
 ): Promise<T> {
@@ -192,7 +195,7 @@ async function withTimeout<T>(
       new Error(`The effect did not finish within ${timeoutMs} ms. If it needs longer, raise its timeout`)
     )
   )
-  const stopListening = onAbort([signal, expired.signal], reason => stopped.abort(reason))
+  const stopListening = onAbort([host.closing, expired.signal], reason => stopped.abort(reason))
   try {
     return await abortable(Promise.resolve(run(stopped.signal)), [expired.signal])
   } finally {

@@ -11,6 +11,7 @@ import { Empty } from "./google/protobuf/empty.js";
 import {
   EventLink,
   ExplicitOptions,
+  Leave,
   NextAttempt,
   ParkedEvent,
   RunningAttempt,
@@ -148,6 +149,7 @@ export interface StreamRequest {
     | { $case: "error"; value: SegmentError }
     | { $case: "seek"; value: Seek }
     | { $case: "runningAttempt"; value: RunningAttempt }
+    | { $case: "leave"; value: Leave }
     | undefined;
   /** See myelin.HistoryReport. */
   history?: string | undefined;
@@ -1262,6 +1264,9 @@ export const StreamRequest: MessageFns<StreamRequest> = {
       case "runningAttempt":
         RunningAttempt.encode(message.request.value, writer.uint32(8090).fork()).join();
         break;
+      case "leave":
+        Leave.encode(message.request.value, writer.uint32(8098).fork()).join();
+        break;
     }
     if (message.history !== undefined) {
       writer.uint32(8010).string(message.history);
@@ -1331,6 +1336,14 @@ export const StreamRequest: MessageFns<StreamRequest> = {
             }
 
             message.request = { $case: "runningAttempt", value: RunningAttempt.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 1012: {
+            if (tag !== 8098) {
+              break;
+            }
+
+            message.request = { $case: "leave", value: Leave.decode(reader, reader.uint32()) };
             continue;
           }
           case 1001: {

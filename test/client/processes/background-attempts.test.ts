@@ -5,16 +5,16 @@ import { ManualClock } from '../../../src/kernel/manual-clock.js'
 import { gate, range } from '../support/helpers.js'
 
 function open() {
-  const [clock, stop, lease] = [new ManualClock(), new AbortController(), new AbortController()]
+  const [clock, lease] = [new ManualClock(), new AbortController()]
   const answered = gate()
-  const signals: AbortSignal[] = []
+  const started: number[] = []
   const reports: string[] = []
-  const attempts = new BackgroundAttempts(clock, stop.signal, (position, afterMs) =>
+  const attempts = new BackgroundAttempts(clock, (position, afterMs) =>
     reports.push(`${position} in ${afterMs}`)
   )
   const run = (position: number, number = 1) =>
-    attempts.run({ position, id: 'e' }, number, lease.signal, async signal => {
-      signals.push(signal)
+    attempts.run({ position, id: 'e' }, number, lease.signal, async () => {
+      started.push(number)
       await answered.opened
       throw new Error(`Attempt ${number} has failed`)
     })
@@ -24,19 +24,17 @@ function open() {
     clock.advance(durationMs)
     return Promise.race([result, setImmediate('pending')])
   }
-  return { attempts, stop, lease, answered, signals, reports, run, after }
+  return { attempts, lease, answered, started, reports, run, after }
 }
 
 t.test('a slow attempt outlives its lease, and the next delivery gets its outcome', async t => {
-  const { attempts, stop, lease, answered, signals, reports, run, after } = open()
+  const { attempts, lease, answered, started, reports, run, after } = open()
   const first = run(7)
   t.same([await after(999, first), await after(1, first)], ['pending', 'running'])
   lease.abort()
-  t.same([await run(7), signals.map(({ aborted }) => aborted)], ['running', [false]])
+  t.same([await run(7), started], ['running', [1]])
   await after(6000, Promise.resolve())
   t.same(reports.splice(0), ['7 in 10000', '7 in 10000'])
-  stop.abort()
-  t.ok(signals[0]!.aborted)
 
   answered.open()
   await attempts.ended()
@@ -44,14 +42,16 @@ t.test('a slow attempt outlives its lease, and the next delivery gets its outcom
   await t.rejects(run(7, 2), /Attempt 2/)
   await t.rejects(run(7), /Attempt 1/)
   attempts.reportAll()
-  t.same([signals.length, reports], [2, []])
+  t.same([started, reports], [[1, 2], []])
 })
 
-t.test('an attempt whose lease has ended stays in the foreground', async t => {
-  const { lease, signals, run, after } = open()
-  const first = run(7)
+t.test('beyond the limit, an attempt keeps its segment only until its lease is revoked', async t => {
+  const { lease, run, after } = open()
+  for (const position of range(100)) await after(1000, run(position))
+  const last = run(100)
+  t.equal(await after(1000, last), 'pending')
   lease.abort()
-  t.same([await after(1000, first), signals[0]!.aborted], ['pending', true])
+  t.equal(await after(1000, last), 'running')
 })
 
 t.test('100 attempts are in the background at most, and their outcomes for 20 seconds', async t => {

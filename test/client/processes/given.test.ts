@@ -155,6 +155,15 @@ t.test('mistakes are explained', async t => {
   t.throws(() => empty().effect(Booked, { run() {} } as never), /failed must be a function/)
 })
 
+t.test('an outage of fetch is a failed attempt, although it is a TypeError', async t => {
+  const process = defineProcess('p', { tag: 'appointment' }).effect(Booked, {
+    // Port 1 is among those that fetch refuses to connect to.
+    run: async () => void (await fetch('http://127.0.0.1:1')),
+    failed: () => ChargeFailed(a)
+  })
+  await t.resolves(given().when(process, Booked(booking), '1h').thenAppends(ChargeFailed(a)))
+})
+
 t.test('a process that never comes to rest fails the test', async t => {
   const endless = defineProcess('p', { tag: 'appointment' }).on(Captured, data => Captured(data))
   await t.rejects(given().when(endless, Captured(a)).thenAppends(), /still busy/)

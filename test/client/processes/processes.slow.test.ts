@@ -9,6 +9,7 @@ import {
   defineSubscription,
   Rejection
 } from '../../../src/client/entry.js'
+import { SILENCE_MS } from '../../../src/client/events/background-attempts.js'
 import { testServer } from '../../support/test-server.js'
 import { until } from '../../support/until.js'
 import { openSqlite } from '../projections/databases.js'
@@ -432,6 +433,64 @@ t.test('an outcome that cannot be stored at the moment is kept, and the effect i
   await server.run('update-context', '-c', 'default', '-prop', 'storage.quota=')
   await running.reached()
   t.same([runs, await typesOf('a')], [1, ['Booked', 'Captured']])
+})
+
+for (const place of ['foreground', 'background'])
+  t.test(`a stop hands the segments over, and lets an effect in the ${place} finish`, async t => {
+    const { server, connect, events, errors, typesOf } = await open(t)
+    const [started, answered] = [gate(), gate()]
+    const calls: string[] = []
+    const process = defineProcess('payments', { tag: 'appointment', segments: 1 }).effect(Booked, {
+      async run({ appointment }, { signal }) {
+        calls.push(appointment)
+        started.open()
+        if (appointment === 'slow') await answered.opened
+        signal.throwIfAborted()
+        return Captured({ appointment })
+      },
+      failed() {},
+      timeout: '1h'
+    })
+    const leaving = await connect().events.start(process)
+    const staying = await events.start(process)
+    await events.append([Booked(bookingOf('slow'))])
+    await started.opened
+    const list = () => server.run('streams', 'list', 'payments')
+    if (place === 'background') await until('it is parked', async () => /\d +running/.test(await list()))
+
+    const stopped = leaving.stop()
+    await t.resolves(staying.reached((await events.append([Booked(bookingOf('other'))])).marker))
+    answered.open()
+    await stopped
+    t.same(await typesOf('slow'), ['Booked', 'Captured'])
+    // The entity goes on because the end was reported, and not because the server has given up waiting.
+    await t.resolves(staying.reached(undefined, { timeout: SILENCE_MS / 2 }))
+    t.same([calls, errors], [['slow', 'other'], []])
+  })
+
+t.test('an effect that has just begun goes on when a new release takes its segment', async t => {
+  const { connect, events, errors, typesOf } = await open(t)
+  const [started, answered] = [gate(), gate()]
+  const calls: string[] = []
+  const process = defineProcess('payments', { tag: 'appointment', segments: 1 }).effect(Booked, {
+    async run({ appointment }, { signal }) {
+      calls.push(appointment)
+      started.open()
+      if (appointment === 'slow') await answered.opened
+      signal.throwIfAborted()
+      return Captured({ appointment })
+    },
+    failed() {},
+    timeout: '1h'
+  })
+  await connect().events.start(process)
+  await events.append([Booked(bookingOf('slow'))])
+  await started.opened
+  const next = await events.start(process.on(Cancelled, () => {}))
+  await next.reached((await events.append([Booked(bookingOf('other'))])).marker)
+  answered.open()
+  await next.reached()
+  t.same([calls, errors, await typesOf('slow')], [['slow', 'other'], [], ['Booked', 'Captured']])
 })
 
 t.test('a shutdown also waits for an effect in the background', async t => {

@@ -156,6 +156,75 @@ t.test('an attempt that has ended goes before new events and other retries', asy
   t.same(await runOn(client, 2), [0])
 })
 
+t.test('a client that gives up its segment during a slow attempt keeps that event', async t => {
+  const ways: Record<string, (client: Awaited<ReturnType<StreamFixture['connect']>>) => void> = {
+    leave: client => client.send({ $case: 'leave', value: {} }),
+    finish: client => client.call.halfClose(),
+    release: client => client.releaseClosed()
+  }
+  for (const [way, giveUp] of Object.entries(ways)) {
+    const { fixture, client } = await open()
+    const next = await fixture.connect(ORDERED)
+    if (way === 'release')
+      client.send({ $case: 'error', value: { segment: -1, error: '', suspect: undefined, declines: true } })
+    await runPendingWork()
+    // The server gets both requests before it has parked the event.
+    client.fail(0, 3, '', { afterMs: HOUR_MS, stopsSegment: false })
+    giveUp(client)
+    await runPendingWork()
+    t.same(await drain(next), except(4, 13, 23), way)
+    await reportAttempt(way === 'finish' ? next : client, 3)
+    t.same(await drain(next), [3, 13, 23], way)
+  }
+})
+
+t.test('a client that has left gets no segment, even if there is no other', async t => {
+  const { fixture, client } = await open()
+  client.send({ $case: 'leave', value: {} })
+  await runPendingWork()
+  t.match(fixture.segments, [{ clientId: /^$/ }])
+  t.equal(client.outcome, undefined)
+})
+
+t.test(
+  'the outcome of a slow attempt is due at once if its client returns it, but not if it dies',
+  async t => {
+    for (const isReturned of [true, false]) {
+      const { fixture, client } = await open()
+      await runOn(client, 3)
+      await drain(client)
+      const next = await fixture.connect(ORDERED)
+      t.same(await reportAttempt(client, 3), [3])
+      if (isReturned) client.call.halfClose()
+      else client.call.cancel()
+      await runPendingWork()
+      await fixture.pass(2000)
+      t.same(await drain(next), isReturned ? [3, 13, 23] : [])
+    }
+  }
+)
+
+t.test('a slow attempt keeps its event and its key across a resize', async t => {
+  const { fixture, client } = await open()
+  await fixture.streams.update('s', { name: '', segments: 2 })
+  await runPendingWork()
+  await runOn(client, 3)
+  t.same(
+    (await drain(client)).sort((a, b) => a - b),
+    except(4, 13, 23)
+  )
+  await reportAttempt(client, 3)
+  t.same(await drain(client), [3, 13, 23])
+})
+
+t.test('a slow attempt does not park an event that a reset has passed over', async t => {
+  const { fixture, client } = await open()
+  await fixture.streams.reset('s', { $case: 'head', value: {} })
+  await runPendingWork()
+  await runOn(client, 3)
+  t.same(await parkedOf(fixture), [])
+})
+
 t.test('at the limit, a slow attempt keeps its segment', async t => {
   const { fixture, client } = await open({ parkedMax: 3 })
   await runOn(client, 3)

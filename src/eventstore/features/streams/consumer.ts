@@ -39,7 +39,7 @@ interface JoinedStream {
   wake(): void
   advanced(): void
   reconcile(): void
-  release(lease: Lease): void
+  release(lease: Lease, isReturned: boolean): void
   revoke(lease: Lease): void
   endRetry(lease: Lease, outcome: RetryOutcome): void
   remove(consumer: Consumer, how: 'finished' | 'lost'): void
@@ -65,6 +65,8 @@ export class Consumer implements LeaseHolder {
   readonly clientId: string
   isBlocked = false
   isDisconnected = false
+  /** Whether the client takes no more segments, and only reports its running attempts. */
+  isLeaving = false
   /** Set while the client gets segments only if all other clients have declined too. */
   declineTimer: Timer | undefined
   /** Spares each reconciliation from parsing the filters again. */
@@ -125,7 +127,7 @@ export class Consumer implements LeaseHolder {
     if (position === PENDING_WORK_DONE) {
       // The client sends this signal once per lease, so it applies either to a lease that is being revoked or to an expired lease.
       if (lease?.revocationTimer === undefined) this.#forgetExpiredLease(segment)
-      else this.delivery.release(lease)
+      else this.#takeBack(lease)
     } else if (lease !== undefined) {
       if (lease.isRetrying && position === lease.retry!.token)
         this.delivery.endRetry(lease, { kind: 'handled' })
@@ -155,7 +157,7 @@ export class Consumer implements LeaseHolder {
       progress.reportStall(lease, ERASED_TEXT)
       this.delivery.revoke(lease)
     } else if (error === '' && suspect === undefined) progress.report(lease, lease.reportedToken, '')
-    else if (next !== undefined) void this.#park(lease, error, next)
+    else if (next !== undefined) lease.parking ??= this.#park(lease, error, next)
     else progress.reportStall(lease, error || undefined)
   }
 
@@ -175,13 +177,27 @@ export class Consumer implements LeaseHolder {
   }
 
   async #park(lease: Lease, error: string, next: NextAttempt): Promise<void> {
-    if (lease.isParking) return
     const token = lease.suspect?.token
-    lease.isParking = true
-    const isParked = await this.delivery.retries.parkSuspect(lease, error, next).catch(() => false)
-    lease.isParking = isParked
+    if (await this.delivery.retries.parkSuspect(lease, error, next).catch(() => false)) return
+    lease.parking = undefined
     const isCurrent = this.#leaseOf(lease.segment) === lease && lease.suspect?.token === token
-    if (!isParked && isCurrent && error !== '') this.reportError(lease.segment, error)
+    if (isCurrent && error !== '') this.reportError(lease.segment, error)
+  }
+
+  /** Releases a lease that the client has returned. Its suspect is parked first, or the next holder would start a running attempt again. */
+  #takeBack(lease: Lease): void {
+    const release = () => {
+      if (this.#leaseOf(lease.segment) === lease) this.delivery.release(lease, true)
+    }
+    if (lease.parking === undefined) release()
+    else void lease.parking.then(release)
+  }
+
+  /** Releases all segments, and takes no more. */
+  leave(): void {
+    this.isLeaving = true
+    for (const lease of this.#leases) this.#takeBack(lease)
+    this.delivery.reconcile()
   }
 
   /** Resumes delivery after backpressure has cleared. */
@@ -192,6 +208,7 @@ export class Consumer implements LeaseHolder {
 
   /** Releases all segments after the client has finished, and closes the call once its progress is stored. */
   async finish(): Promise<void> {
+    for (const { parking } of this.#leases) if (parking !== undefined) await parking
     this.delivery.remove(this, 'finished')
     await this.delivery.progress.flush()
     this.sink.end()
@@ -266,6 +283,10 @@ export class Consumer implements LeaseHolder {
   #forgetExpiredLease(segment: number): void {
     this.#expiredLeases.get(segment)?.timer?.cancel()
     this.#expiredLeases.delete(segment)
+  }
+
+  get #leases(): Lease[] {
+    return [...this.delivery.leases.values()].filter(({ consumer }) => consumer === this)
   }
 
   #leaseOf(segment: number): Lease | undefined {

@@ -61,8 +61,8 @@ export class Lease {
   stoppedAt: { readonly token: number; readonly keyHash: number } | undefined
   /** Whether a batch of new events has been read for it. */
   hasRead = false
-  /** Whether its suspect is being parked, or has been. */
-  isParking = false
+  /** Set while its suspect is being parked, and once it has been. It never rejects. */
+  parking: Promise<void> | undefined
   /** The latest suspect that the client has named, or that the stream has recorded. */
   knownSuspect: Suspect | undefined
   /** The latest event that was sent while no other was unacknowledged. A label for every event in flight would take unbounded memory. */

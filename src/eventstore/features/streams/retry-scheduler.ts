@@ -124,7 +124,7 @@ export class RetryScheduler {
     const isErased = !isRunning && token <= lease.sentBeforeErasureToken
     // Only failed events may exceed the limit, because that stops the stream.
     const isFull = this.room <= (isRunning ? 0 : -STALLS_MAX)
-    if (keyHash === undefined || !isCurrent || isErased || isFull) return false
+    if (keyHash === undefined || !isCurrent || isErased || isFull || this.#isResetSince(lease)) return false
     const schedule = this.#scheduleOf(next, isRunning)
     this.stream.progress.reportParked(lease, {
       ...{ token, type, id, segment, attempts, keyHash, ...schedule },
@@ -156,7 +156,7 @@ export class RetryScheduler {
   }
 
   /** Returns the outcome of a retry whose lease has ended without an acknowledgement. */
-  failureOf(retry: NonNullable<Lease['retry']>): RetryOutcome {
+  failureOf(retry: NonNullable<Lease['retry']>, isReturned: boolean): RetryOutcome {
     const { token, error, attempts, next, isRunning = false } = retry
     const event = this.queue.get(token)
     if (event?.keyHash === undefined) return { kind: 'failed', error }
@@ -168,7 +168,8 @@ export class RetryScheduler {
         ...this.#scheduleOf(next, isRunning)
       }
     // The event may be innocent, so this attempt does not count. It may also have crashed its client, so others get their turn first.
-    const retryAtMs = this.#clock.now() + sampleIntervalMs(this.deps.options)
+    const isInnocent = event.isRunning && isReturned && error === undefined
+    const retryAtMs = this.#clock.now() + (isInnocent ? 0 : sampleIntervalMs(this.deps.options))
     return {
       kind: 'failed',
       error,
@@ -181,6 +182,13 @@ export class RetryScheduler {
 
   stop(): void {
     this.#nextCheck.stop()
+  }
+
+  /** A reset decides anew which events are delivered. Any other new generation continues the work of the lease. */
+  #isResetSince({ generation }: Lease): boolean {
+    const record = this.#record
+    if (record?.generation === generation) return false
+    return !record?.earlier.some(old => old.generation === generation && old.handled === 'skip')
   }
 
   #scheduleOf({ afterMs, stopsSegment }: NextAttempt, isRunning: boolean) {

@@ -101,16 +101,17 @@ export class StreamDelivery {
       if (lease.consumer !== consumer) continue
       lease.isRecalled = false
       lease.revocationTimer?.cancel()
-      if (how === 'finished') this.release(lease)
+      if (how === 'finished') this.release(lease, true)
       else lease.revocationTimer = this.clock.after(lostClientMs, () => this.release(lease))
     }
     this.reconcile()
   }
 
-  release(lease: Lease): void {
+  /** Ends a lease. It `isReturned` if its client has given it up, and has not just vanished. */
+  release(lease: Lease, isReturned = false): void {
     lease.revocationTimer?.cancel()
     this.leases.delete(lease.segment)
-    if (lease.isRetrying) this.endRetry(lease, this.retries.failureOf(lease.retry!))
+    if (lease.isRetrying) this.endRetry(lease, this.retries.failureOf(lease.retry!, isReturned))
     lease.retry = undefined
     // An event that crashes its client may never be in flight when the stream is sampled.
     const record = this.deps.state.current.records.get(this.id)
@@ -291,7 +292,8 @@ export class StreamDelivery {
       consumers.some(isPreferred) ? consumers.filter(isPreferred) : consumers
     const isComplete = (consumer: Consumer) =>
       !definition.keepsOrder || consumer.handlesAll(definition.filter)
-    const safe = this.consumers.filter(consumer => consumer.addsTypes || isComplete(consumer))
+    const staying = this.consumers.filter(({ isLeaving }) => !isLeaving)
+    const safe = staying.filter(consumer => consumer.addsTypes || isComplete(consumer))
     const willing = prefer(safe, ({ declineTimer }) => declineTimer === undefined)
     return prefer(willing, isComplete)
   }
