@@ -13,6 +13,8 @@ import { type Match, Selection, type Subject } from './selection.js'
 import { Versions } from './versions.js'
 
 const TOKENS_PER_READ = 500
+/** The events whose tags are fetched at once. Each call takes a round trip between the nodes, and the open read expires if it waits too long. */
+const TAG_BATCH = { eventsMax: 32, bytesMax: 4 * 1024 * 1024 }
 /** Bounds the memory for the fields in which an erased value remains. */
 const REMAINDERS_MAX = 100
 /** The sample of a context's events has the newest ones, and windows that are spread evenly over the others. */
@@ -109,11 +111,29 @@ export async function* readForMasking(
   signal?: AbortSignal
 ) {
   let hasTags = true
-  for await (const { token, event } of readEvents(client, tokens, progress, signal)) {
-    const tags: Tags | undefined = hasTags ? await tagsOf(client, token) : undefined
-    hasTags = tags !== undefined
-    yield { token, event, tags, identity: { identifiers: tags?.map(({ value }) => value) ?? [], rules } }
+  for await (const batch of inBatches(readEvents(client, tokens, progress, signal))) {
+    const found: (Tags | undefined)[] = hasTags
+      ? await Promise.all(batch.map(({ token }) => tagsOf(client, token)))
+      : []
+    hasTags = found[0] !== undefined
+    for (const [i, { token, event }] of batch.entries()) {
+      const tags = found[i]
+      yield { token, event, tags, identity: { identifiers: tags?.map(({ value }) => value) ?? [], rules } }
+    }
   }
+}
+
+async function* inBatches<Read extends { readonly event: Buffer }>(events: AsyncIterable<Read>) {
+  const batch: Read[] = []
+  let bytes = 0
+  for await (const read of events) {
+    batch.push(read)
+    bytes += read.event.length
+    if (batch.length < TAG_BATCH.eventsMax && bytes < TAG_BATCH.bytesMax) continue
+    yield batch.splice(0)
+    bytes = 0
+  }
+  if (batch.length > 0) yield batch
 }
 
 /** Selects the events with these tokens for erasing them as a whole. */
