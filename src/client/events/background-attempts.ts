@@ -34,7 +34,9 @@ export class BackgroundAttempts {
   constructor(
     private readonly clock: Clock,
     /** Asks the server to deliver an event again after this time. */
-    private readonly report: (position: number, afterMs: number) => void
+    private readonly report: (position: number, afterMs: number) => void,
+    /** Gets the error of an attempt whose event has not come back. The server does not count that attempt. */
+    private readonly onUnclaimed: (error: unknown) => void
   ) {}
 
   get isEmpty(): boolean {
@@ -107,7 +109,7 @@ export class BackgroundAttempts {
   async close(): Promise<void> {
     await this.ended()
     this.#nextReport?.cancel()
-    for (const key of this.#attempts.keys()) this.#forget(key)
+    for (const key of this.#attempts.keys()) this.#drop(key)
   }
 
   #scheduleReport(): void {
@@ -118,10 +120,15 @@ export class BackgroundAttempts {
     this.#attempts.set(key, attempt)
     this.#scheduleReport()
     const end = () => {
-      attempt.expiry = this.clock.after(OUTCOME_KEPT_MS, () => this.#forget(key))
+      attempt.expiry = this.clock.after(OUTCOME_KEPT_MS, () => this.#drop(key))
       this.report(attempt.event.position, 0)
     }
     attempt.outcome.then(end, end)
+  }
+
+  #drop(key: string): void {
+    this.#attempts.get(key)?.outcome.catch(this.onUnclaimed)
+    this.#forget(key)
   }
 
   #forget(key: string): void {

@@ -123,8 +123,11 @@ export class Subscription {
     const { from = 0, segments = hooks.segments ?? 1, filter = '', batchSize = 100 } = options
     this.#batchSize = checkInteger('batchSize', batchSize, 1, 10_000)
     this.#retry = new EndlessRetry(session, this.#stop.signal)
-    this.#background = new BackgroundAttempts(session.options.clock, (token, afterMs) =>
-      this.#call?.write({ request: { $case: 'runningAttempt', value: { token, afterMs } } })
+    this.#background = new BackgroundAttempts(
+      session.options.clock,
+      (token, afterMs) =>
+        this.#call?.write({ request: { $case: 'runningAttempt', value: { token, afterMs } } }),
+      error => session.report(error)
     )
     this.#seen = hooks.seen ?? { history: '' }
     this.#open = {

@@ -9,8 +9,11 @@ function open() {
   const answered = gate()
   const started: number[] = []
   const reports: string[] = []
-  const attempts = new BackgroundAttempts(clock, (position, afterMs) =>
-    reports.push(`${position} in ${afterMs}`)
+  const unclaimed: string[] = []
+  const attempts = new BackgroundAttempts(
+    clock,
+    (position, afterMs) => reports.push(`${position} in ${afterMs}`),
+    error => unclaimed.push(`${error}`)
   )
   const run = (position: number, number = 1) =>
     attempts.run({ position, id: 'e' }, number, lease.signal, async () => {
@@ -24,7 +27,7 @@ function open() {
     clock.advance(durationMs)
     return Promise.race([result, setImmediate('pending')])
   }
-  return { attempts, lease, answered, started, reports, run, after }
+  return { attempts, lease, answered, started, reports, unclaimed, run, after }
 }
 
 t.test('a slow attempt outlives its lease, and the next delivery gets its outcome', async t => {
@@ -43,6 +46,22 @@ t.test('a slow attempt outlives its lease, and the next delivery gets its outcom
   await t.rejects(run(7), /Attempt 1/)
   attempts.reportAll()
   t.same([started, reports], [[1, 2], []])
+})
+
+t.test('the error of an attempt whose event does not come back is passed on, once', async t => {
+  const { attempts, answered, unclaimed, run, after } = open()
+  for (const number of [1, 2]) await after(1000, run(7, number))
+  answered.open()
+  await attempts.ended()
+  await t.rejects(run(7, 1), /Attempt 1/)
+  await after(20_000, setImmediate())
+  t.same(unclaimed.splice(0), ['Error: Attempt 2 has failed'])
+
+  const stopped = open()
+  await stopped.after(1000, stopped.run(7))
+  stopped.answered.open()
+  await stopped.attempts.close()
+  t.same(stopped.unclaimed, ['Error: Attempt 1 has failed'])
 })
 
 t.test('beyond the limit, an attempt keeps its segment only until its lease is revoked', async t => {
