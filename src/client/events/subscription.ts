@@ -340,7 +340,11 @@ export class Subscription {
         }
       } catch (error) {
         acknowledge(error instanceof StoppedAfter ? error.position : unsent)
-        if (signal.aborted) continue
+        if (signal.aborted) {
+          // Any other handler has been interrupted by the signal, so its error says nothing.
+          if (this.hooks.mayRunInBackground?.(event)) this.session.report(error)
+          continue
+        }
         const party = (this.hooks.blame ?? blame)(error)
         if (party === 'event' && isIsolated) attempts = (attempts || failedAttemptsOf(event)) + 1
         const failure = party === 'event' && isIsolated ? { event, error, attempts } : undefined

@@ -493,6 +493,27 @@ t.test('an effect that has just begun goes on when a new release takes its segme
   t.same([calls, errors, await typesOf('slow')], [['slow', 'other'], [], ['Booked', 'Captured']])
 })
 
+t.test('an effect that fails during a stop is reported', async t => {
+  const { events, errors } = await open(t)
+  const [started, refused] = [gate(), gate()]
+  const running = await events.start(
+    defineProcess('payments', { tag: 'appointment' }).effect(Booked, {
+      async run() {
+        started.open()
+        await refused.opened
+        throw new Error('The provider is down')
+      },
+      failed() {}
+    })
+  )
+  await events.append([Booked(bookingOf('a'))])
+  await started.opened
+  const stopped = running.stop()
+  refused.open()
+  await stopped
+  t.match(errors, { length: 1, 0: /The provider is down/ })
+})
+
 t.test('a shutdown also waits for an effect in the background', async t => {
   const { server, events, connect, typesOf } = await open(t)
   let runs = 0

@@ -204,6 +204,34 @@ t.test(
   }
 )
 
+t.test('an event that has waited behind another is due at once if its client returns it', async t => {
+  const { fixture, client } = await open()
+  await runOn(client, 3)
+  await drain(client)
+  const next = await fixture.connect(ORDERED)
+  await reportAttempt(client, 3)
+  client.acknowledgeAll()
+  await runPendingWork()
+  t.same(client.tokens, [3, 13])
+  client.call.halfClose()
+  await runPendingWork()
+  t.same(await drain(next), [13, 23])
+})
+
+t.test("the end of one client's attempt does not make that of another due", async t => {
+  const { fixture, client } = await open()
+  await runOn(client, 3)
+  await drain(client)
+  client.send({ $case: 'leave', value: {} })
+  const next = await fixture.connect({ open: { keepsOrder: true, clientId: 'next' } })
+  await reportAttempt(client, 3)
+  t.same(next.tokens, [3])
+  await runOn(next, 3)
+  await reportAttempt(client, 3)
+  t.same(next.tokens, [], 'the first client repeats its report')
+  t.same(await reportAttempt(next, 3), [3])
+})
+
 t.test('a slow attempt keeps its event and its key across a resize', async t => {
   const { fixture, client } = await open()
   await fixture.streams.update('s', { name: '', segments: 2 })

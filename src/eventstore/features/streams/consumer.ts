@@ -162,7 +162,7 @@ export class Consumer implements LeaseHolder {
   }
 
   reportRunning(attempt: RunningAttempt): void {
-    if (!this.isDisconnected) this.delivery.retries.rescheduleRunning(attempt)
+    if (!this.isDisconnected) this.delivery.retries.rescheduleRunning(attempt, this.clientId)
   }
 
   /** Offers the client's segments to the others, which may run a release that can handle their events. */

@@ -39,6 +39,8 @@ export class RetryScheduler {
   nextDueMs = Number.POSITIVE_INFINITY
   readonly #clock: Pick<Clock, 'now'>
   readonly #nextCheck: DelayedTask
+  /** The id of the client that has last said that it runs an event, by token. */
+  readonly #runners = new Map<number, string>()
 
   constructor(
     private readonly deps: RetrySchedulerDeps,
@@ -73,6 +75,7 @@ export class RetryScheduler {
     const { queue } = this
     const nowMs = this.#clock.now()
     const due = new Map<number, ParkedEvent>()
+    for (const token of this.#runners.keys()) if (!queue.get(token)?.isRunning) this.#runners.delete(token)
     this.nextDueMs = Number.POSITIVE_INFINITY
     for (const event of queue.candidates()) {
       const { retryAtMs = 0 } = event
@@ -125,6 +128,7 @@ export class RetryScheduler {
     // Only failed events may exceed the limit, because that stops the stream.
     const isFull = this.room <= (isRunning ? 0 : -STALLS_MAX)
     if (keyHash === undefined || !isCurrent || isErased || isFull || this.#isResetSince(lease)) return false
+    if (isRunning) this.#runners.set(token, consumer.clientId)
     const schedule = this.#scheduleOf(next, isRunning)
     this.stream.progress.reportParked(lease, {
       ...{ token, type, id, segment, attempts, keyHash, ...schedule },
@@ -138,11 +142,14 @@ export class RetryScheduler {
   }
 
   /** Sets when a running event is delivered again. Any other event is left as it is. */
-  rescheduleRunning({ token, afterMs }: RunningAttempt): void {
+  rescheduleRunning({ token, afterMs }: RunningAttempt, clientId: string): void {
     const { queue } = this
     const event = queue.get(token)
-    // Repeated reports of an attempt's end must not make it lose its turn.
-    if (!event?.isRunning || (afterMs <= 0 && (event.retryAtMs ?? 0) <= this.#clock.now())) return
+    if (!event?.isRunning) return
+    // A client repeats the report of an attempt's end. That must neither cost the event its turn, nor end a later attempt of another client.
+    const isDue = (event.retryAtMs ?? 0) <= this.#clock.now()
+    if (afterMs <= 0 && (isDue || (this.#runners.get(token) ?? clientId) !== clientId)) return
+    this.#runners.set(token, clientId)
     const { attempts, stopsSegment = false } = event
     const schedule = this.#scheduleOf({ afterMs, stopsSegment }, true)
     const place = { generation: this.#record!.generation, segment: queue.segmentOf(event) }
@@ -156,10 +163,11 @@ export class RetryScheduler {
   }
 
   /** Returns the outcome of a retry whose lease has ended without an acknowledgement. */
-  failureOf(retry: NonNullable<Lease['retry']>, isReturned: boolean): RetryOutcome {
-    const { token, error, attempts, next, isRunning = false } = retry
+  failureOf({ retry, consumer }: Lease, isReturned: boolean): RetryOutcome {
+    const { token, error, attempts, next, isRunning = false } = retry!
     const event = this.queue.get(token)
     if (event?.keyHash === undefined) return { kind: 'failed', error }
+    if (isRunning) this.#runners.set(token, consumer.clientId)
     if (next !== undefined)
       return {
         kind: 'failed',
@@ -167,8 +175,8 @@ export class RetryScheduler {
         attempts: attempts + Number(!isRunning),
         ...this.#scheduleOf(next, isRunning)
       }
-    // The event may be innocent, so this attempt does not count. It may also have crashed its client, so others get their turn first.
-    const isInnocent = event.isRunning && isReturned && error === undefined
+    // This attempt does not count. But the event may have crashed its client, and then others get their turn first.
+    const isInnocent = isReturned && error === undefined
     const retryAtMs = this.#clock.now() + (isInnocent ? 0 : sampleIntervalMs(this.deps.options))
     return {
       kind: 'failed',

@@ -111,7 +111,7 @@ export class StreamDelivery {
   release(lease: Lease, isReturned = false): void {
     lease.revocationTimer?.cancel()
     this.leases.delete(lease.segment)
-    if (lease.isRetrying) this.endRetry(lease, this.retries.failureOf(lease.retry!, isReturned))
+    if (lease.isRetrying) this.endRetry(lease, this.retries.failureOf(lease, isReturned))
     lease.retry = undefined
     // An event that crashes its client may never be in flight when the stream is sampled.
     const record = this.deps.state.current.records.get(this.id)
