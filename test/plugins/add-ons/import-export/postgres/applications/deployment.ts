@@ -2,6 +2,7 @@ import pg from 'pg'
 import type { Test } from 'tap'
 import { startDatabase } from '../../../../../client/projections/postgres-server.js'
 import type { ServerProcess } from '../../../../../support/server-process.js'
+import { until } from '../../../../../support/until.js'
 import { Context, startServer } from '../../fixture.js'
 import { compile, jdbcUrl, Program } from './programs.js'
 import { QUERIES, type Variant } from './variants.js'
@@ -9,6 +10,16 @@ import { QUERIES, type Variant } from './variants.js'
 /** It has no unique constraint, so that an event that is handled twice has two rows. */
 const HANDLED_TABLE =
   'CREATE TABLE handled (processor text, key text, id text, metadata text, replay boolean)'
+
+/** The switch-over ignores a claim that is this old. */
+const CLAIM_TIMEOUT_MS = 30_000
+
+interface TokenRow {
+  readonly processor: string
+  readonly token: Buffer | null
+  readonly owner: string | null
+  readonly timestamp: string
+}
 
 export type Side = 'PostgreSQL' | 'Myelin'
 
@@ -72,8 +83,12 @@ export class Deployment {
     this.instances = await Promise.all([first, this.#startInstance(false)])
   }
 
+  /** Also waits for the claims to end. A tracking processor keeps one that it takes over from the other instance while it shuts down. */
   async stop(): Promise<void> {
     await Promise.all(this.instances.map(instance => instance.terminate()))
+    const isClaimed = ({ owner, timestamp }: TokenRow) =>
+      owner !== null && Date.now() - Date.parse(timestamp) <= CLAIM_TIMEOUT_MS
+    await until('no token is claimed', async () => !(await this.#tokens()).some(isClaimed))
   }
 
   async stopProcessor(name: string): Promise<void> {
@@ -95,10 +110,7 @@ export class Deployment {
       this.side === 'Myelin'
         ? [(await this.myelin.head()) - 1]
         : (await this.rows<{ index: number }>(this.queries.events)).map(({ index }) => index)
-    type Row = { processor: string; token: Buffer | null }
-    const tokens = await this.rows<Row>(this.queries.tokens)
-    for (const url of this.urls.slice(1)) tokens.push(...(await query<Row>(url, QUERIES.jdbc.tokens)))
-    const hasPassed = ({ token }: Row) => {
+    const hasPassed = ({ token }: TokenRow) => {
       // With every serializer, the numbers in a plain token are its position and then its gaps.
       const [last = -1, ...gaps] = String(token).match(/-?\d+/g)?.map(Number) ?? []
       return (
@@ -106,9 +118,13 @@ export class Deployment {
         positions.every(position => position <= last && !gaps.includes(position))
       )
     }
-    return tokens
-      .filter(row => row.processor !== '__config' && !hasPassed(row))
-      .map(({ processor }) => processor)
+    return (await this.#tokens()).filter(row => !hasPassed(row)).map(({ processor }) => processor)
+  }
+
+  async #tokens(): Promise<TokenRow[]> {
+    const tokens = await this.rows<TokenRow>(this.queries.tokens)
+    for (const url of this.urls.slice(1)) tokens.push(...(await query<TokenRow>(url, QUERIES.jdbc.tokens)))
+    return tokens.filter(({ processor }) => processor !== '__config')
   }
 
   #startInstance(createsTables: boolean): Promise<Program> {

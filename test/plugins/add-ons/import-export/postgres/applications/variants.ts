@@ -15,21 +15,21 @@ export const QUERIES = {
   jpa: {
     events:
       'SELECT global_index::int AS index, aggregate_identifier AS aggregate, sequence_number AS sequence FROM domain_event_entry',
-    tokens: 'SELECT processor_name AS processor, lo_get(token) AS token FROM token_entry',
+    tokens: 'SELECT processor_name AS processor, lo_get(token) AS token, owner, timestamp FROM token_entry',
     letters: 'SELECT token_type AS type FROM dead_letter_entry',
     sagas: 'SELECT FROM saga_entry'
   },
   jdbc: {
     events:
       'SELECT globalindex::int AS index, aggregateidentifier AS aggregate, sequencenumber AS sequence FROM domainevententry',
-    tokens: 'SELECT processorname AS processor, token FROM tokenentry',
+    tokens: 'SELECT processorname AS processor, token, owner, timestamp FROM tokenentry',
     letters: 'SELECT tokentype AS type FROM deadletterentry',
     sagas: 'SELECT FROM sagaentry'
   },
   'jpa-5': {
     events:
       'SELECT globalindex::int AS index, aggregateidentifier AS aggregate, aggregatesequencenumber AS sequence FROM aggregateevententry',
-    tokens: 'SELECT processorname AS processor, lo_get(token) AS token FROM tokenentry',
+    tokens: 'SELECT processorname AS processor, lo_get(token) AS token, owner, timestamp FROM tokenentry',
     letters: undefined,
     sagas: 'SELECT FROM shipping'
   }
