@@ -2,6 +2,7 @@ import { SeededRandom } from '../../../src/storage/testing.js'
 import type { LoggedValue } from '../../simulation/history/operation.js'
 import { demand } from '../../simulation/world/violation.js'
 import { missingProgram } from '../../support/client-checks.js'
+import { until } from '../../support/until.js'
 import { EventCalls } from './event-calls.js'
 import { type Fault, heal } from './faults.js'
 import { History, type Operation } from './history.js'
@@ -141,11 +142,24 @@ function shuffled(names: readonly string[], random: SeededRandom): string[] {
 
 /** Returns the events of a context. Throws unless all nodes have the same. */
 async function commonLog(processes: RaftProcesses, context: string): Promise<LoggedValue[]> {
+  await caughtUp(processes, context)
   // Read sequentially, because a client that decodes five long streams at once may miss pings and be disconnected.
   const logs: LoggedValue[][] = []
   for (const node of processes.nodes) logs.push(await wholeLog(node, context))
   checkEqual(logs, await digestsOf(processes, context))
   return logs[0]!
+}
+
+/** Waits until all replicas have equally many events. A passive backup may lag, and serves stale reads until it finds its leader again. */
+function caughtUp({ nodes }: RaftProcesses, context: string): Promise<void> {
+  const isLevel = async () => {
+    const lastTokens = new Set<number>()
+    for (const { probe } of nodes)
+      if ((await probe.command<string[]>('contexts')).includes(context))
+        lastTokens.add(await probe.command<number>('lastToken', { context }))
+    return lastTokens.size === 1
+  }
+  return until(`all replicas of ${context} have caught up`, isLevel, AGREE_DEADLINE_MS)
 }
 
 async function wholeLog(node: RaftProcess, context: string): Promise<LoggedValue[]> {
@@ -178,7 +192,8 @@ async function digestsOf({ nodes }: RaftProcesses, context: string): Promise<str
 
 function checkEqual(logs: readonly (readonly LoggedValue[])[], digests: readonly string[]): void {
   const [first, ...rest] = logs.map(log => JSON.stringify(log))
-  for (const other of rest) demand(other === first, 'equal states', () => 'the nodes hold different events')
+  const describe = () => `the nodes hold different events, ${logs.map(log => log.length).join(', ')} of them`
+  for (const other of rest) demand(other === first, 'equal states', describe)
   for (const digest of digests)
     demand(digest === digests[0], 'equal states', () => `digests ${digests.join(', ')}`)
 }
