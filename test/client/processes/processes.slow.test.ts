@@ -435,22 +435,28 @@ t.test('an outcome that cannot be stored at the moment is kept, and the effect i
   t.same([runs, await typesOf('a')], [1, ['Booked', 'Captured']])
 })
 
+/** Returns a process whose effect for the appointment `slow` lasts until `answered` is opened. */
+function slowPayments() {
+  const [started, answered] = [gate(), gate()]
+  const calls: string[] = []
+  const process = defineProcess('payments', { tag: 'appointment', segments: 1 }).effect(Booked, {
+    async run({ appointment }, { signal }) {
+      calls.push(appointment)
+      started.open()
+      if (appointment === 'slow') await answered.opened
+      signal.throwIfAborted()
+      return Captured({ appointment })
+    },
+    failed() {},
+    timeout: '1h'
+  })
+  return { process, calls, started, answered }
+}
+
 for (const place of ['foreground', 'background'])
   t.test(`a stop hands the segments over, and lets an effect in the ${place} finish`, async t => {
     const { server, connect, events, errors, typesOf } = await open(t)
-    const [started, answered] = [gate(), gate()]
-    const calls: string[] = []
-    const process = defineProcess('payments', { tag: 'appointment', segments: 1 }).effect(Booked, {
-      async run({ appointment }, { signal }) {
-        calls.push(appointment)
-        started.open()
-        if (appointment === 'slow') await answered.opened
-        signal.throwIfAborted()
-        return Captured({ appointment })
-      },
-      failed() {},
-      timeout: '1h'
-    })
+    const { process, calls, started, answered } = slowPayments()
     const leaving = await connect().events.start(process)
     const staying = await events.start(process)
     await events.append([Booked(bookingOf('slow'))])
@@ -470,19 +476,7 @@ for (const place of ['foreground', 'background'])
 
 t.test('an effect that has just begun goes on when a new release takes its segment', async t => {
   const { connect, events, errors, typesOf } = await open(t)
-  const [started, answered] = [gate(), gate()]
-  const calls: string[] = []
-  const process = defineProcess('payments', { tag: 'appointment', segments: 1 }).effect(Booked, {
-    async run({ appointment }, { signal }) {
-      calls.push(appointment)
-      started.open()
-      if (appointment === 'slow') await answered.opened
-      signal.throwIfAborted()
-      return Captured({ appointment })
-    },
-    failed() {},
-    timeout: '1h'
-  })
+  const { process, calls, started, answered } = slowPayments()
   await connect().events.start(process)
   await events.append([Booked(bookingOf('slow'))])
   await started.opened
