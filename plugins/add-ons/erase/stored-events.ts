@@ -13,7 +13,7 @@ import { type Match, Selection, type Subject } from './selection.js'
 import { Versions } from './versions.js'
 
 const TOKENS_PER_READ = 500
-/** The events whose tags are fetched at once. Each call takes a round trip between the nodes, and the open read expires if it waits too long. */
+/** Limits the events whose tags are fetched concurrently. One by one, the round trips would make the read of the events time out. */
 const TAG_BATCH = { eventsMax: 32, bytesMax: 4 * 1024 * 1024 }
 /** Bounds the memory for the fields in which an erased value remains. */
 const REMAINDERS_MAX = 100

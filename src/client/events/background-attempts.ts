@@ -8,7 +8,10 @@ export const SILENCE_MS = 10_000
 const REPORT_INTERVAL_MS = 3000
 /** The outcome is dropped after this time, because the event has evidently gone to another instance. */
 const OUTCOME_KEPT_MS = 20_000
-/** Further attempts hold up their segments for as long as they have them, which spares a provider that has stopped answering. */
+/**
+ * At this many attempts, a further one blocks its segment, which spares a provider that has stopped answering. Only an attempt whose lease
+ * is revoked may exceed the limit, because its segment has to be released.
+ */
 const ATTEMPTS_MAX = 100
 
 type Event = Pick<StoredEvent, 'position' | 'id'>

@@ -87,7 +87,7 @@ export interface SubscriptionHooks {
 interface Lease {
   readonly backlog: Backlog
   readonly revocation: AbortController
-  /** Whether the server has assigned the segment to this client again. A report would then be taken for one about the new lease. */
+  /** Whether the server has assigned the segment to this client again. The server would apply a late report to the new lease. */
   isReplaced: boolean
   /** Ends the call. The next one continues behind the events that have been acknowledged. */
   reopen(): void
@@ -341,7 +341,7 @@ export class Subscription {
       } catch (error) {
         acknowledge(error instanceof StoppedAfter ? error.position : unsent)
         if (signal.aborted) {
-          // Any other handler has been interrupted by the signal, so its error says nothing.
+          // Other handlers fail because the signal has interrupted them. These do not get that signal, so their errors are real.
           if (this.hooks.mayRunInBackground?.(event)) this.session.report(error)
           continue
         }

@@ -61,7 +61,7 @@ export class Lease {
   stoppedAt: { readonly token: number; readonly keyHash: number } | undefined
   /** Whether a batch of new events has been read for it. */
   hasRead = false
-  /** Set while its suspect is being parked, and once it has been. It never rejects. */
+  /** Resolves when the attempt to park the suspect has ended. It is cleared if that fails, so that the client can ask again. */
   parking: Promise<void> | undefined
   /** The latest suspect that the client has named, or that the stream has recorded. */
   knownSuspect: Suspect | undefined

@@ -39,7 +39,7 @@ export class RetryScheduler {
   nextDueMs = Number.POSITIVE_INFINITY
   readonly #clock: Pick<Clock, 'now'>
   readonly #nextCheck: DelayedTask
-  /** The id of the client that has last said that it runs an event, by token. */
+  /** The id of the client that last reported each running event, by token. */
   readonly #runners = new Map<number, string>()
 
   constructor(

@@ -107,7 +107,7 @@ export class StreamDelivery {
     this.reconcile()
   }
 
-  /** Ends a lease. It `isReturned` if its client has given it up, and has not just vanished. */
+  /** Ends a lease. `isReturned` is true if the client has released it, and false if it has expired or the connection was lost. */
   release(lease: Lease, isReturned = false): void {
     lease.revocationTimer?.cancel()
     this.leases.delete(lease.segment)

@@ -75,7 +75,7 @@ export interface Stall {
 export type RetryOutcome =
   | { readonly kind: 'handled' }
   | ({
-      /** The event stays parked, also if its attempt is still running. Log entries of release 0.5 have this name. */
+      /** The event stays parked. This includes an attempt that is still running: the name cannot change, because release 0.5 has stored it. */
       readonly kind: 'failed'
       readonly error?: string | undefined
       readonly attempts?: number
