@@ -9,9 +9,9 @@ export const BackupEntry = Type.Object({
     description: 'Absolute path on the node, or a URL',
     examples: ['/backups/daily/monday']
   }),
-  state: Type.StringEnum(['current', 'stale', 'reduced', 'running', 'incomplete', 'unreadable'], {
+  state: Type.StringEnum(['current', 'stale', 'reduced', 'running', 'incomplete', 'unreadable', 'unsealed'], {
     description:
-      'A `current` backup has everything that was acknowledged before it started. A `stale` one can be restored, but may lack data. A `reduced` one has only some of its contexts left. The others cannot be restored.'
+      'A `current` backup has everything that was acknowledged before it started. A `stale` one can be restored, but may lack data. A `reduced` one has only some of its contexts left. An `unsealed` one was not read, because a backup key is set. The others cannot be restored.'
   }),
   problem: Type.Optional(Type.String({ description: 'Why the backup is stale or unreadable' })),
   removedContexts: Type.Optional(
@@ -24,6 +24,7 @@ export const BackupEntry = Type.Object({
   ),
   takenAtMs: Type.Optional(EpochMs),
   version: Type.Optional(Type.String({ description: 'The release that wrote it', examples: ['1.0.0'] })),
+  isSealed: Type.Optional(Type.Boolean({ description: 'Whether it is encrypted and authenticated' })),
   bytes: Type.Optional(
     Type.Int64({ description: 'Total size, including the files that it shares with other backups' })
   ),
@@ -42,7 +43,9 @@ export const BackupList = Type.Object({
     description: 'The directory that was searched, `axoniq.axonserver.controldb-backup-location`',
     examples: ['/backups']
   }),
-  backups: Type.Array(BackupEntry, { description: 'Newest first, after those without a manifest' }),
+  backups: Type.Array(BackupEntry, {
+    description: 'Those without a manifest, and then those of each cluster by log position, newest first'
+  }),
   isTruncated: Type.Boolean({
     description: 'Whether the search stopped early, because `location` has too many entries'
   }),

@@ -10,7 +10,7 @@ export {
   RetryableReadError
 } from './driver/errors.js'
 export type { GroupStatus, PeerStatus } from './driver/group/status.js'
-export { haveSameTermStarts } from './driver/history/log-history.js'
+export { haveForked, haveSameTermStarts } from './driver/history/log-history.js'
 export { BOOTSTRAP_TERM } from './driver/members/membership.js'
 export type { MemberChange } from './driver/members/membership-plan.js'
 export { ConsensusMetrics } from './driver/metrics.js'

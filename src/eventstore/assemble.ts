@@ -72,7 +72,7 @@ export function builtInFeatures(options: FeatureOptions) {
 }
 
 /** Describes what the built-in features store, for tools that run without an event store. No feature is opened. */
-export function builtInSchema(): Pick<FeatureSet, 'all' | 'keyKinds' | 'featureVersionMax'> {
+export function builtInSchema(): Pick<FeatureSet, 'all' | 'keyKinds' | 'featureVersionMax' | 'removeFiles'> {
   return new FeatureSet(Object.values(builtInFeatures({} as FeatureOptions)))
 }
 

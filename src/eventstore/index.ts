@@ -42,6 +42,7 @@ export { type RecoverableEvents, type RepairSources, type SegmentRewrite, Sequen
 export { type BatchFormat, STORED_FORMAT, takeStoredEvents } from './core/read/event-batch.js'
 export type { EventTracker } from './core/read/event-tracker.js'
 export { checkHistory, currentHistory, HISTORY_FEATURE_VERSION } from './core/read/history.js'
+export { KEY_SETS, type KeySet } from './core/state/change-log.js'
 export { decodeKeyValues } from './core/state/key-values.js'
 export type { ContextCheckpoint, PortableCheckpoint } from './core/state-schema.js'
 export { NEAR_QUOTA_RATIO, STORAGE_QUOTA_PROPERTY } from './core/storage-quota.js'
@@ -107,7 +108,14 @@ export {
 } from './features/transformations/transformation-feature.js'
 export type { TransformationSummary } from './features/transformations/transformation-summary.js'
 export { READ_TASKS } from './read-tasks.js'
-export type { PinnedContext, PinnedSegment, PinnedState } from './replica/backup/pinned-state.js'
+export { type MergeOptions, mergeKeyChanges } from './replica/backup/merge-key-changes.js'
+export type { EarlierKeys, KeyChunk, PinnedKeys } from './replica/backup/pinned-keys.js'
+export type {
+  FindEarlierKeys,
+  PinnedContext,
+  PinnedSegment,
+  PinnedState
+} from './replica/backup/pinned-state.js'
 export { findInvalidKeys, StateImport } from './replica/backup/state-import.js'
 export type { DetachedEvents, DetachedRange } from './replica/detached/detached-reader.js'
 export {

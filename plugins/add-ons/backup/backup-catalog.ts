@@ -1,22 +1,17 @@
-import { basename, relative } from 'node:path'
+import { basename, dirname, relative } from 'node:path'
 import type { BackupEntry, BackupList } from '../../../src/api/index.js'
 import type { CopyListing } from '../../../src/erasures/index.js'
-import { type ErasureTrace, erasureTraceOf } from '../../../src/eventstore/index.js'
-import { Mutex, reasonOf, SingleFlight } from '../../../src/kernel/index.js'
+import type { ErasureTrace } from '../../../src/eventstore/index.js'
+import { reasonOf, SingleFlight } from '../../../src/kernel/index.js'
 import { describeGaps } from './gaps.js'
-import {
-  CONTEXTS_DIRECTORY,
-  contextFiles,
-  hasManifest,
-  INCOMPLETE_FILE,
-  MANIFEST_FILES,
-  type Manifest,
-  originalGaps
-} from './manifest.js'
+import { type BackupHeader, clusterOf, newestFirst } from './header.js'
+import { CONTEXTS_DIRECTORY, hasManifest, INCOMPLETE_FILE, originalGaps } from './manifest.js'
 import type { NodeDirectories } from './node-directories.js'
+import { BackupCache } from './repository/backup-cache.js'
 import { type BackupRepository, skipUnreadable } from './repository/backup-repository.js'
+import { BLOCKS_DIRECTORY } from './repository/block-pool.js'
 import { type BackupStorage, childOf, isUrl, repositoryOf } from './repository/locations.js'
-import { openBackup } from './verify.js'
+import { UnsealedBackupError } from './repository/manifest-object.js'
 
 export interface BackupCatalogOptions extends BackupStorage {
   /** The directory or URL that contains the backups. */
@@ -32,39 +27,51 @@ export interface BackupCatalogOptions extends BackupStorage {
 }
 
 type Listing = Pick<BackupList, 'location' | 'backups' | 'isTruncated'>
-/** `traces` is absent if the contents of the backup are unknown. */
-type Summary = Omit<BackupEntry, 'name' | 'folder'> & { readonly traces?: readonly ErasureTrace[] }
-type Found = Omit<Listing, 'backups'> & { readonly backups: readonly (BackupEntry & Summary)[] }
+
+interface Found {
+  readonly entry: BackupEntry
+  readonly header?: BackupHeader
+  /** Absent if the contents are unknown. */
+  readonly traces?: readonly ErasureTrace[] | undefined
+  /** Whether it matters only as a possible copy of erased data. */
+  readonly isHidden?: boolean
+}
+
+interface Search {
+  readonly found: readonly Found[]
+  readonly isTruncated: boolean
+}
 
 const ENTRIES_MAX = 10_000
 /** How many directories of a bucket are examined at once. */
 const REMOTE_VISITS_MAX = 16
 /** Less than the time that `myelin erasures` gives a node to list its copies. */
 const DESTINATION_TIMEOUT_MS = 8000
-/** The length of a manifest's first line, which is the SHA-256 of the rest. */
-const CHECKSUM_BYTES = 64
 
-/** Finds the backups in the backup location. It reads their manifests, but does not verify their other files. */
+/** Finds the backups in the backup location. It reads the headers of their manifests, and verifies nothing else. */
 export class BackupCatalog {
-  readonly #search = new SingleFlight<Found>()
-  /** The results of the previous search, by manifest checksum. A large manifest is expensive to parse, and the dashboard polls. */
-  readonly #summaries = new Map<string, Summary>()
-  /** Keeps one manifest in memory at a time. */
-  readonly #opening = new Mutex()
+  readonly #search = new SingleFlight<Search & { readonly location: string }>()
+  readonly #cache: BackupCache
 
-  constructor(private readonly options: BackupCatalogOptions) {}
+  constructor(private readonly options: BackupCatalogOptions) {
+    this.#cache = options.cache ?? new BackupCache()
+  }
 
   /** Lists the backups of all nodes that use the location. Concurrent calls share one search. */
   async list(): Promise<Listing> {
-    const found = await this.#find()
-    return { ...found, backups: found.backups.map(({ traces: _, ...backup }) => backup) }
+    const { location, found, isTruncated } = await this.#find()
+    return {
+      location,
+      backups: found.filter(({ isHidden }) => !isHidden).map(({ entry }) => entry),
+      isTruncated
+    }
   }
 
-  /** Lists each context of each backup, for `myelin erasures`. */
+  /** Lists each context of each backup, and the blocks that no manifest names, for `myelin erasures`. */
   async listCopies(): Promise<CopyListing> {
-    const { location, backups, isTruncated } = await this.#find()
+    const { location, found, isTruncated } = await this.#find()
     return {
-      copies: backups.flatMap(({ folder, takenAtMs: atMs, traces = [undefined] }) =>
+      copies: found.flatMap(({ entry: { folder, takenAtMs: atMs }, traces = [undefined] }) =>
         traces.map(trace => ({ kind: 'backup' as const, directory: folder, ...(atMs && { atMs }), trace }))
       ),
       problems: isTruncated
@@ -87,51 +94,50 @@ export class BackupCatalog {
     return 'This backup is outside myelin.backup.destination, so "myelin erasures" will not report it when it holds erased data. Set that property to a prefix of its URL'
   }
 
-  #find(): Promise<Found> {
+  #find(): Promise<Search & { readonly location: string }> {
     return this.#search.run(async () => {
       const location = await this.#realPath(this.options.location)
-      const seen = new Set<string>()
-      const results = await Promise.all([this.#findIn(location, seen), this.#findInDestination(seen)])
-      for (const checksum of this.#summaries.keys()) if (!seen.has(checksum)) this.#summaries.delete(checksum)
-      const timeOf = ({ takenAtMs = Number.MAX_SAFE_INTEGER }: BackupEntry) => takenAtMs
+      const results = await Promise.all([this.#findIn(location), this.#findInDestination()])
       return {
         location,
-        backups: results.flatMap(({ backups }) => backups).sort((a, b) => timeOf(b) - timeOf(a)),
+        found: sortNewestFirst(results.flatMap(({ found }) => found)),
         isTruncated: results.some(({ isTruncated }) => isTruncated)
       }
     })
   }
 
-  async #findInDestination(seen: Set<string>): Promise<Omit<Found, 'location'>> {
+  async #findInDestination(): Promise<Search> {
     const { destination: url } = this.options
-    if (url === undefined) return { backups: [], isTruncated: false }
-    return this.#findIn(url, seen, AbortSignal.timeout(DESTINATION_TIMEOUT_MS)).catch((error: unknown) => ({
-      backups: [{ name: url, folder: url, state: 'unreadable', problem: reasonOf(error), contexts: [] }],
+    if (url === undefined) return { found: [], isTruncated: false }
+    return this.#findIn(url, AbortSignal.timeout(DESTINATION_TIMEOUT_MS)).catch((error: unknown) => ({
+      found: [
+        { entry: { name: url, folder: url, state: 'unreadable', problem: reasonOf(error), contexts: [] } }
+      ],
       isTruncated: false
     }))
   }
 
-  /**
-   * Searches breadth-first, because the location may be the node's working directory, with large unrelated trees in it. Adds the checksum of
-   * each manifest to `seen`.
-   */
-  async #findIn(location: string, seen: Set<string>, signal?: AbortSignal): Promise<Omit<Found, 'location'>> {
+  /** Searches breadth-first, because the location may be the node's working directory, with large unrelated trees in it. */
+  async #findIn(location: string, signal?: AbortSignal): Promise<Search> {
     const { directories: data, entriesMax = ENTRIES_MAX } = this.options
-    const repository = repositoryOf(this.options, location, signal)
+    const repository = repositoryOf({ ...this.options, cache: this.#cache }, location, signal)
     const own = await Promise.all(
       (data ? [data.events, data.state, data.journal] : []).map(path => this.#realPath(path))
     )
     const paths = (await repository.list(location)).map(name => childOf(location, name))
-    const backups: (BackupEntry & Summary)[] = []
+    const found = new Map<string, Found>()
+    const withPools: string[] = []
     const visit = async (folder: string) => {
       if (own.includes(folder) || (await repository.hasLink?.(folder))) return
+      if (repository.isRemote && basename(folder) === BLOCKS_DIRECTORY)
+        return void withPools.push(dirname(folder))
       // Packages would use up the search, and some have a file that is named like a manifest.
       if (!repository.isRemote && basename(folder) === 'node_modules') return
       // Listing fails for a file, and for a directory such as lost+found that the node may not read.
       const names = (await repository.list(folder).catch(skipUnreadable)) ?? []
       if (hasManifest(names) || names.includes(INCOMPLETE_FILE)) {
-        const name = location === this.options.destination ? folder : relative(location, folder)
-        backups.push({ name, folder, ...(await this.#describe(repository, folder, names, seen)) })
+        const backup = await this.#describe(repository, this.#entryOf(location, folder), names)
+        if (backup !== undefined) found.set(folder, backup)
       } else if (paths.length <= entriesMax)
         paths.push(...names.slice(0, entriesMax).map(name => childOf(folder, name)))
     }
@@ -140,36 +146,57 @@ export class BackupCatalog {
       visited += batch.length
       await Promise.all(batch.map(visit))
     }
-    return { backups, isTruncated: paths.length > entriesMax }
+    for (const parent of withPools) {
+      for (const { directory, isUncertain } of await repository.listLeftovers!(
+        parent,
+        new Set(found.keys())
+      )) {
+        const backup = found.get(directory) ?? {
+          entry: this.#entryOf(location, directory),
+          isHidden: isUncertain
+        }
+        found.set(directory, { ...backup, traces: undefined })
+      }
+    }
+    return { found: [...found.values()], isTruncated: paths.length > entriesMax }
   }
 
-  /** `names` are the entries of the backup's directory. */
+  /** Returns the entry of a backup without a manifest. */
+  #entryOf(location: string, folder: string): BackupEntry {
+    const name = location === this.options.destination ? folder : relative(location, folder)
+    return {
+      name,
+      folder,
+      state: folder === this.options.running?.() ? 'running' : 'incomplete',
+      contexts: []
+    }
+  }
+
+  /** `names` are the entries of the backup's directory. Returns undefined if it has just been removed. */
   async #describe(
     repository: BackupRepository,
-    folder: string,
-    names: string[],
-    seen: Set<string>
-  ): Promise<Summary> {
-    if (folder === this.options.running?.()) return { state: 'running', contexts: [] }
+    entry: BackupEntry,
+    names: string[]
+  ): Promise<Found | undefined> {
+    const { folder } = entry
     const isMarked = names.includes(INCOMPLETE_FILE)
-    if (repository.isRemote ? !hasManifest(names) : isMarked) return { state: 'incomplete', contexts: [] }
+    if (entry.state === 'running' || (repository.isRemote ? !hasManifest(names) : isMarked)) return { entry }
     try {
-      const checksum = String(
-        await repository.readManifest(folder, MANIFEST_FILES[0], CHECKSUM_BYTES).catch(skipUnreadable)
-      )
-      const summary =
-        this.#summaries.get(checksum) ??
-        summarise((await this.#opening.run(() => openBackup(repository, folder))).manifest)
-      if (/^[0-9a-f]{64}$/.test(checksum)) this.#summaries.set(checksum, summary)
-      seen.add(checksum)
+      const header = await repository.header(folder)
+      if (header === undefined) return undefined
       // Interrupted pruning leaves data that the manifest does not describe.
-      const { traces: _, ...unknown } = summary
-      const directories = summary.removedContexts
+      const directories = header.removedContexts
         ? await repository.list(childOf(folder, CONTEXTS_DIRECTORY))
         : []
-      return isMarked || directories.length > summary.contexts.length ? unknown : summary
+      const isKnown = !isMarked && directories.length <= header.contexts.length
+      return {
+        entry: { ...entry, ...summarise(header) },
+        header,
+        traces: isKnown ? header.traces : undefined
+      }
     } catch (error) {
-      return { state: 'unreadable', problem: reasonOf(error), contexts: [] }
+      const state = error instanceof UnsealedBackupError ? 'unsealed' : 'unreadable'
+      return { entry: { ...entry, state, problem: reasonOf(error) } }
     }
   }
 
@@ -178,25 +205,29 @@ export class BackupCatalog {
   }
 }
 
-function summarise(manifest: Manifest): Summary {
-  const { node, takenAtMs, version, contexts } = manifest
-  const gaps = originalGaps(manifest)
+/** Those without a header come first. The others are grouped by cluster, because only the logs of one cluster can be compared. */
+function sortNewestFirst(all: readonly Found[]): Found[] {
+  const readable = all.filter(({ header }) => header !== undefined)
+  const clusters = Array.from(Map.groupBy(readable, ({ entry }) => entry.cluster).values(), backups =>
+    backups.sort((a, b) => newestFirst(a.header!, b.header!))
+  )
+  clusters.sort(([a], [b]) => b!.header!.takenAtMs - a!.header!.takenAtMs)
+  return [...all.filter(({ header }) => header === undefined), ...clusters.flat()]
+}
+
+function summarise(header: BackupHeader): Omit<BackupEntry, 'name' | 'folder'> {
+  const { node, takenAtMs, version, bytes, contexts, removedContexts, isSealed = false } = header
+  const gaps = originalGaps(header)
   return {
     state: gaps.length === 0 ? 'current' : 'stale',
     ...(gaps.length > 0 && { problem: describeGaps(gaps).join(' ') }),
-    ...(manifest.removedContexts && { state: 'reduced', removedContexts: manifest.removedContexts }),
+    ...(removedContexts && { state: 'reduced', removedContexts }),
     node,
-    cluster: manifest.owner.split('/')[0]!,
+    cluster: clusterOf(header),
     takenAtMs,
     version,
-    bytes: contexts.flatMap(contextFiles).reduce((sum, { bytes }) => sum + bytes, 0),
-    traces: contexts.map(({ name, checkpoint, segments }) =>
-      erasureTraceOf(
-        name,
-        checkpoint,
-        segments.map(({ summary }) => summary)
-      )
-    ),
-    contexts: contexts.map(({ name, checkpoint }) => ({ name, lastToken: checkpoint.segments.nextToken - 1 }))
+    isSealed,
+    bytes,
+    contexts: contexts.map(({ name, nextToken }) => ({ name, lastToken: nextToken - 1 }))
   }
 }

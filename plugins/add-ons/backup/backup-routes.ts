@@ -21,10 +21,15 @@ export function backupRoutes(
       ...COMMON,
       path: '/internal/backups',
       method: 'POST',
-      audit: ({ body: { folder, url, keep, pruneExpired, storedOnly } }) => ({
+      audit: ({
+        body: { folder, url, keep, keepHourly, keepDaily, keepMonthly, pruneExpired, storedOnly }
+      }) => ({
         folder,
         url,
         keep,
+        keepHourly,
+        keepDaily,
+        keepMonthly,
         pruneExpired,
         storedOnly
       }),
@@ -34,7 +39,9 @@ export function backupRoutes(
       body: BackupRequest,
       responses: {
         202: { description: 'The backup has started', schema: BackupStarted },
-        400: { description: 'The directory or URL is not allowed.' },
+        400: {
+          description: 'The directory or URL is not allowed, or the node has no backup key for a bucket'
+        },
         409: { description: 'The directory already contains a complete backup or other data' }
       },
       errors: ['AXONIQ-7000'],
@@ -81,7 +88,7 @@ export function backupRoutes(
       method: 'GET',
       audit: false,
       summary: "List the backups on this node's disk, and in `myelin.backup.destination`",
-      details: 'Reads only the manifests. `myelin backup verify` checks the other files.',
+      details: 'Reads only the headers of the manifests. `myelin backup verify` checks the other files.',
       responses: { 200: { description: 'The backups in the backup location', schema: BackupList } },
       async handle() {
         const list = await catalog.list()

@@ -2,7 +2,8 @@ import { Cron } from 'croner'
 import type { BackupList } from '../../../src/api/index.js'
 import { type Clock, DelayedTask, type Logger, Mutex, reasonOf } from '../../../src/kernel/index.js'
 import { type FileSystem, readFile } from '../../../src/storage/index.js'
-import type { BackupService } from './backup-service.js'
+import { type BackupService, NO_KEY } from './backup-service.js'
+import type { BackupRequest } from './backup-status.js'
 import { replaceFile } from './files.js'
 import { backupName, formatTime } from './format-time.js'
 
@@ -11,8 +12,11 @@ export interface BackupScheduleOptions {
   readonly cron: string
   /** `myelin.backup.time-zone`. */
   readonly timeZone: string
-  readonly keep: number
-  readonly pruneExpired: boolean
+  readonly retention: Pick<BackupRequest, 'keepHourly' | 'keepDaily' | 'keepMonthly' | 'pruneExpired'> & {
+    readonly keep: number
+  }
+  /** Whether the operator has set a backup key, or `myelin.backup.allow-unsealed`. */
+  readonly hasChosenSealing: boolean
   /** The URL in `myelin.backup.destination`. Without it, the backups go to the backup location. */
   readonly destination?: string | undefined
   /** Returns whether a backup must have every context of the cluster in order to be current. */
@@ -30,6 +34,8 @@ interface ScheduleState {
   /** The first scheduled time that has no successful backup yet, in milliseconds since the epoch. */
   readonly dueAtMs: number
   readonly failure?: string | undefined
+  /** The destination to which release 0.5 took backups, until the node gets a backup key. Null otherwise; that release omits it. */
+  readonly unsealedDestination?: string | null
 }
 
 /** The directory of scheduled backups within the backup location. Pruning therefore never removes a manual backup. */
@@ -91,6 +97,8 @@ export class BackupSchedule {
   #overlap: string | undefined
   /** How many scheduled backups have failed, or were missed or skipped, since the process started. */
   failures = 0
+  /** Whether the schedule is from release 0.5, and goes on writing to its bucket without a key. */
+  isUnsealed = false
 
   constructor(private readonly options: BackupScheduleOptions) {
     const { cron, timeZone, clock } = options
@@ -101,7 +109,8 @@ export class BackupSchedule {
   }
 
   get status(): NonNullable<BackupList['schedule']> {
-    const { cron, timeZone, keep } = this.options
+    const { cron, timeZone } = this.options
+    const { keep } = this.options.retention
     const { failure } = this.#state
     const nextAtMs = Math.min(this.#nextAtMs, this.#retryAtMs)
     return { cron, timeZone, keep, nextAtMs, ...(failure !== undefined && { failure }) }
@@ -109,11 +118,14 @@ export class BackupSchedule {
 
   /** Loads the stored state, and starts the timer. A missing or unreadable file is treated as a new schedule. */
   async open(): Promise<void> {
-    const { fs, file, clock } = this.options
+    const { fs, file, clock, destination, hasChosenSealing } = this.options
     const stored: Partial<ScheduleState> = await readFile(fs, file)
       .then(json => ({ ...JSON.parse(String(json)) }))
       .catch(() => ({}))
-    const { dueAtMs = Number.POSITIVE_INFINITY, failure } = stored
+    const { dueAtMs = Number.POSITIVE_INFINITY } = stored
+    const failure = stored.failure === NO_KEY ? undefined : stored.failure
+    const { unsealedDestination = 'dueAtMs' in stored ? destination : null } = stored
+    this.isUnsealed = !hasChosenSealing && destination !== undefined && unsealedDestination === destination
     if (dueAtMs > clock.now()) this.#save({ dueAtMs: this.#nextAtMs, failure })
     else {
       this.#retryAtMs = clock.now() + CATCH_UP_DELAY_MS
@@ -121,6 +133,8 @@ export class BackupSchedule {
       this.#fail(failure ?? `The backup of ${formatTime(dueAtMs)} was missed, because the node was stopped`)
     }
     await this.#saving.idle()
+    // Do not wait for the first backup to show that none can be taken.
+    if (destination !== undefined && !hasChosenSealing && !this.isUnsealed) this.#fail(NO_KEY)
     this.#startIfDue()
   }
 
@@ -148,15 +162,17 @@ export class BackupSchedule {
   }
 
   async #run(nowMs: number): Promise<void> {
-    const { backups, destination, keep, pruneExpired, needsAllContexts, clock } = this.options
+    const { backups, destination, retention, needsAllContexts, clock } = this.options
     this.#overlap = undefined
     try {
-      await backups.createVerified({
-        folder: destination ? `${destination}/${PARENT}` : `${PARENT}/${backupName(nowMs, backups.node)}`,
-        keep,
-        pruneExpired,
-        storedOnly: !needsAllContexts()
-      })
+      await backups.createVerified(
+        {
+          folder: destination ? `${destination}/${PARENT}` : `${PARENT}/${backupName(nowMs, backups.node)}`,
+          ...retention,
+          storedOnly: !needsAllContexts()
+        },
+        this.isUnsealed
+      )
       this.#save({ dueAtMs: this.#nextAtMs, failure: this.#overlap })
     } catch (error) {
       this.#retryAtMs = clock.now() + RETRY_DELAY_MS
@@ -173,10 +189,11 @@ export class BackupSchedule {
   }
 
   #save(state: ScheduleState): void {
-    const { fs, file, log } = this.options
+    const { fs, file, log, destination } = this.options
+    const json = JSON.stringify({ ...state, unsealedDestination: this.isUnsealed ? destination : null })
     this.#state = state
     this.#saving
-      .run(() => (state === this.#state ? replaceFile(fs, file, JSON.stringify(state)) : undefined))
+      .run(() => (state === this.#state ? replaceFile(fs, file, json) : undefined))
       .catch((error: unknown) =>
         log.warn({ reason: reasonOf(error) }, 'failed to save the state of the backup schedule')
       )

@@ -9,24 +9,30 @@ import type {
   BackupStatus,
   RetainedBackup
 } from './backup-status.js'
-import { BackupWriter } from './create/backup-writer.js'
-import { currentOwner, type NodeStateOptions, pinNodeState } from './create/node-state.js'
+import { BackupWriter, type BackupWriterOptions } from './create/backup-writer.js'
+import { currentOwner, type NodeStateOptions, requireOwner } from './create/node-state.js'
 import { describeRetained, type PruneResult, prune } from './create/prune.js'
 import { createBackupThrottle, type ThrottleOptions } from './create/throttle.js'
 import { replaceFile, sha256Of, type ThrottleHook } from './files.js'
 import { backupName } from './format-time.js'
 import type { NodeDirectories } from './node-directories.js'
-import type { Backup } from './repository/backup-repository.js'
+import { BackupCache } from './repository/backup-cache.js'
+import { type Backup, type BackupDraft, LostDataError } from './repository/backup-repository.js'
 import { type BackupStorage, isUrl, parseBucketUrl, repositoryOf } from './repository/locations.js'
 import { resolveTargetDirectory } from './repository/target-directory.js'
 
-export interface BackupServiceOptions extends NodeStateOptions, ThrottleOptions, BackupStorage {
+export interface BackupServiceOptions
+  extends NodeStateOptions,
+    ThrottleOptions,
+    Omit<BackupStorage, 'clock'> {
   readonly node: string
   /** Directory that contains all backups (`axoniq.axonserver.controldb-backup-location`). */
   readonly location: string
   readonly directories: NodeDirectories
   readonly freeBytesMin: number
   readonly verifyIntervalMs: number
+  /** The time zone in which pruning counts days and months. */
+  readonly timeZone?: string | undefined
   readonly log: Logger
 }
 
@@ -37,7 +43,22 @@ export interface BackupRun {
   readonly done: Promise<BackupReport>
 }
 
-type RunRequest = BackupRequest & { readonly isVerified?: boolean }
+/** How a run differs from one that an operator has asked for. */
+interface RunMode {
+  readonly isScheduled?: boolean
+  /** Whether it may write to a bucket without a backup key, although `myelin.backup.allow-unsealed` is not set. */
+  readonly mayBeUnsealed?: boolean
+}
+
+type WriteRun = Omit<BackupWriterOptions, keyof BackupServiceOptions | 'repository' | 'previous'> & {
+  readonly trustsCache: boolean
+}
+
+/** Between two audits, a schedule relies on what it has seen of its bucket, and leaves the backups alone that it has had to retain. */
+const AUDIT_INTERVAL_MS = 3_600_000
+const ATTEMPTS_MAX = 3
+export const NO_KEY =
+  'A backup to a bucket needs a backup key, which encrypts and authenticates it. Set myelin.backup.key on the node, or else myelin.backup.allow-unsealed=true; see docs/how-to/back-up-to-a-bucket.md'
 
 const NAME_IN_BUCKET = /\/[\d-]{10}T\d{6}Z-[^/]+-[0-9a-f]{8}(\/|$)/
 const NOTHING_PRUNED: PruneResult = { removed: [], reduced: [], kept: [], warnings: [] }
@@ -51,8 +72,13 @@ export class BackupService {
   #failed: BackupStatus['failed']
   /** What the latest pruning of each directory has retained. */
   #retained: readonly RetainedBackup[] = []
+  /** The last audit, provided that nothing has failed since. */
+  #audit: { readonly parent: string; readonly atMs: number } | undefined
+  readonly #cache: BackupCache
 
-  constructor(private readonly options: BackupServiceOptions) {}
+  constructor(private readonly options: BackupServiceOptions) {
+    this.#cache = options.cache ?? new BackupCache()
+  }
 
   get node(): string {
     return this.options.node
@@ -83,6 +109,7 @@ export class BackupService {
   async start(request: BackupRequest): Promise<BackupRun> {
     // Read `#running` before the await. Otherwise a backup that completes during the directory check would be written a second time.
     const before = this.#running
+    this.#requireKey(request.folder, {})
     const folder = await this.#resolve(request.folder)
     const running = before ?? this.#running
     const targetOf = (directory: string) => (isUrl(directory) ? dirname(directory) : directory)
@@ -92,20 +119,22 @@ export class BackupService {
         'AXONIQ-7000',
         `The node is already writing the backup ${running.progress.folder}: try again when it has finished`
       )
-    return this.#begin(folder, request)
+    return this.#begin(folder, request, {})
   }
 
   /**
    * Creates a backup and verifies it, once any running backup has ended. If the node has left an incomplete backup beside the requested
    * directory, resumes that one instead, so that repeated failures cannot fill the disk. Rejects like `start` and `BackupRun.done`.
    */
-  async createVerified(request: BackupRequest): Promise<BackupReport> {
+  async createVerified(request: BackupRequest, mayBeUnsealed = false): Promise<BackupReport> {
+    const mode = { isScheduled: true, mayBeUnsealed }
+    this.#requireKey(request.folder, mode)
     for (;;) {
       while (this.#running !== undefined) await this.#running.done.catch(() => {})
       const requested = await this.#resolve(request.folder)
       const interrupted = isUrl(requested) ? undefined : await this.#findInterrupted(dirname(requested))
       const folder = interrupted === undefined ? requested : await this.#resolve(interrupted)
-      if (this.#running === undefined) return this.#begin(folder, { ...request, isVerified: true }).done
+      if (this.#running === undefined) return this.#begin(folder, request, mode).done
     }
   }
 
@@ -122,7 +151,7 @@ export class BackupService {
       const signal = AbortSignal.any([this.#stopped.signal, interrupted.signal])
       this.#tenantRun = {
         interrupted,
-        done: this.#create({ folder, writtenBytes: 0, reusedBytes: 0 }, request, signal)
+        done: this.#create({ folder, writtenBytes: 0, reusedBytes: 0 }, request, {}, signal)
       }
       try {
         return await this.#tenantRun.done
@@ -141,6 +170,12 @@ export class BackupService {
   async stop(): Promise<void> {
     this.#stopped.abort()
     await Promise.allSettled([this.#running?.done, this.#tenantRun?.done])
+  }
+
+  #requireKey(folder: string, { mayBeUnsealed }: RunMode): void {
+    const { current, allowsUnsealed } = this.options.keyring ?? {}
+    if (!isUrl(folder) || current || allowsUnsealed || mayBeUnsealed) return
+    throw new BadRequest(NO_KEY)
   }
 
   /** Returns the directory of a new backup. Under a URL, it gets a name that no other run has, so that no write needs to be conditional. */
@@ -166,20 +201,20 @@ export class BackupService {
     return undefined
   }
 
-  #begin(folder: string, request: RunRequest): BackupRun {
+  #begin(folder: string, request: BackupRequest, mode: RunMode): BackupRun {
     const progress = { folder, writtenBytes: 0, reusedBytes: 0 }
-    this.#running = { progress, done: this.#run(progress, request) }
+    this.#running = { progress, done: this.#run(progress, request, mode) }
     this.#running.done.catch(() => {})
     return this.#running
   }
 
-  async #run(progress: BackupProgress, request: RunRequest): Promise<BackupReport> {
+  async #run(progress: BackupProgress, request: BackupRequest, mode: RunMode): Promise<BackupReport> {
     const { fs, log, directories } = this.options
     const { folder } = progress
     this.#tenantRun?.interrupted.abort()
     await this.#tenantRun?.done.catch(() => {})
     try {
-      const report = await this.#create(progress, request, this.#stopped.signal)
+      const report = await this.#create(progress, request, mode, this.#stopped.signal)
       await replaceFile(fs, directories.lastBackupFile, JSON.stringify(report)).catch((error: unknown) =>
         log.warn({ reason: reasonOf(error) }, 'failed to save the backup report; it will be lost on restart')
       )
@@ -199,41 +234,42 @@ export class BackupService {
     }
   }
 
-  async #create(progress: BackupProgress, request: RunRequest, signal: AbortSignal): Promise<BackupReport> {
+  async #create(
+    progress: BackupProgress,
+    request: BackupRequest,
+    mode: RunMode,
+    signal: AbortSignal
+  ): Promise<BackupReport> {
     const { options } = this
     const { folder } = progress
-    const { storedOnly = false, isVerified = false } = request
     const takenAtMs = options.clock.now()
-    const state = await pinNodeState(options, signal)
-    const failed = new AbortController()
-    const repository = repositoryOf(options, folder, AbortSignal.any([signal, failed.signal]))
-    const pause = createBackupThrottle(options, signal, repository.isRemote)
-    const target = { repository, directory: folder }
-    const manifest = await BackupWriter.write({
-      ...options,
-      ...target,
-      state,
+    const audit = mode.isScheduled ? this.#takeAudit(folder) : undefined
+    const pause = createBackupThrottle(options, signal, isUrl(folder))
+    const { created, draft } = await this.#write({
+      directory: folder,
+      owner: await requireOwner(options),
       takenAtMs,
-      storedOnly,
-      isVerified,
+      storedOnly: request.storedOnly ?? false,
+      isScheduled: mode.isScheduled ?? false,
+      trustsCache: audit !== undefined,
       pause,
-      progress
+      progress,
+      signal
     })
-      .catch((error: unknown) => {
-        // Cancel the other uploads.
-        failed.abort()
-        throw error
-      })
-      .finally(() => state.pinned.close())
-    const created = { ...target, manifest }
-    let pruned = await this.#prune(created, request, pause)
-    await repository.collectGarbage?.(created).catch((error: unknown) => {
+    const { manifest } = created
+    let pruned = await this.#prune(created, request, pause, audit !== undefined && isUrl(folder))
+    await draft.collectGarbage?.().catch((error: unknown) => {
       pruned = withFailure(pruned, `Failed to delete unused blocks: ${reasonOf(error)}`)
     })
+    if (mode.isScheduled && pruned.pruningFailure === undefined)
+      this.#audit = audit ?? { parent: dirname(folder), atMs: options.clock.monotonicMs() }
     const warnings = [...manifest.warnings, ...pruned.warnings]
     for (const fields of pruned.reduced ?? [])
       options.log.info(fields, 'removed contexts from an older backup')
-    for (const warning of warnings) options.log.warn({ folder }, warning)
+    // A frequent schedule would otherwise repeat them every minute.
+    for (const warning of warnings)
+      if (audit === undefined || !this.#last?.warnings.includes(warning))
+        options.log.warn({ folder }, warning)
     const { gaps } = manifest
     const current = gaps.length === 0
     const lastCurrentAtMs = current ? takenAtMs : this.#last?.lastCurrentAtMs
@@ -253,16 +289,56 @@ export class BackupService {
     }
   }
 
+  /** Returns the last audit if it is recent enough for a backup to `folder`. The caller puts it back after a success. */
+  #takeAudit(folder: string): { readonly parent: string; readonly atMs: number } | undefined {
+    const audit = this.#audit
+    this.#audit = undefined
+    const isRecent =
+      audit?.parent === dirname(folder) && this.options.clock.monotonicMs() - audit.atMs < AUDIT_INTERVAL_MS
+    return isRecent ? audit : undefined
+  }
+
+  /** Writes a backup, and starts again if `myelin backup delete` has taken data away from it. */
+  async #write(run: WriteRun): Promise<{ created: Backup; draft: BackupDraft }> {
+    const { directory } = run
+    for (let attempt = 1; ; attempt++) {
+      const failed = new AbortController()
+      const storage = { ...this.options, cache: this.#cache, trustsCache: run.trustsCache && attempt === 1 }
+      const repository = repositoryOf(storage, directory, AbortSignal.any([run.signal, failed.signal]))
+      const options = { ...this.options, ...run, repository, previous: this.#last?.folder }
+      try {
+        const draft = await repository.begin(options)
+        return {
+          created: { repository, directory, manifest: await new BackupWriter(options, draft).write() },
+          draft
+        }
+      } catch (error) {
+        // Cancel the other uploads.
+        failed.abort()
+        if (!(error instanceof LostDataError) || attempt === ATTEMPTS_MAX) throw error
+      }
+    }
+  }
+
   /** Removes older backups. Never rejects, because the new backup is complete even if pruning fails. */
   async #prune(
     created: Backup,
-    { keep, pruneExpired }: BackupRequest,
-    pause: ThrottleHook
+    request: BackupRequest,
+    pause: ThrottleHook,
+    isBetweenAudits: boolean
   ): Promise<PruneResult> {
     this.#retained = this.#retained.filter(({ folder }) => folder !== created.directory)
+    const { keep } = request
     if (keep === undefined) return NOTHING_PRUNED
     try {
-      const result = await prune(created, { keep, pruneExpired }, pause)
+      const settled = isBetweenAudits ? this.#retained : undefined
+      const result = await prune(created, {
+        ...request,
+        keep,
+        timeZone: this.options.timeZone,
+        pause,
+        settled
+      })
       const elsewhere = this.#retained.filter(({ folder }) => dirname(folder) !== dirname(created.directory))
       this.#retained = [...elsewhere, ...result.kept]
       return result

@@ -6,6 +6,14 @@ const Directory = Type.String({
   examples: ['/data/backups/monday']
 })
 
+const Periods = (name: string) =>
+  Type.Optional(
+    Type.Integer({
+      description: `With \`keep\`: also retain the last backup of each of this many ${name}`,
+      minimum: 0
+    })
+  )
+
 export const BackupRequest = Type.Object(
   {
     folder: Type.Optional(
@@ -27,6 +35,9 @@ export const BackupRequest = Type.Object(
         minimum: 1
       })
     ),
+    keepHourly: Periods('hours'),
+    keepDaily: Periods('days'),
+    keepMonthly: Periods('months'),
     pruneExpired: Type.Optional(
       Type.Boolean({
         description:

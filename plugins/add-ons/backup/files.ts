@@ -5,6 +5,15 @@ import { type FileSystem, withFile } from '../../../src/storage/index.js'
 /** A throttling hook that is awaited between chunks of work. It throws to cancel the work. */
 export type ThrottleHook = () => Promise<void>
 
+/** A file of a backup is missing, corrupt or unreadable. The message follows the file's name, as in "is missing". */
+export class BackupFileError extends Error {}
+
+/** A rejection handler that returns the message of a BackupFileError, and rethrows any other error. */
+export function fileProblem(error: unknown): string {
+  if (error instanceof BackupFileError) return error.message
+  throw error
+}
+
 /** Suffix of the file that `replaceFile` writes first. A crash may leave it behind. */
 export const TEMPORARY_SUFFIX = '.tmp'
 
@@ -33,12 +42,17 @@ export async function sizeOf(fs: FileSystem, path: string): Promise<number> {
   return withFile(fs, path, 'read', file => file.size())
 }
 
-/** Reads up to `bytes` bytes from the start of a file, in chunks of 1 MiB. */
-export async function* readChunks(fs: FileSystem, path: string, bytes: number): AsyncGenerator<Buffer> {
-  if (bytes === 0) return
+/** Reads a file from `start` up to the position `bytes`, in chunks of 1 MiB. */
+export async function* readChunks(
+  fs: FileSystem,
+  path: string,
+  bytes: number,
+  start = 0
+): AsyncGenerator<Buffer> {
+  if (bytes === start) return
   const file = await fs.open(path, 'read')
   try {
-    for (let position = 0; position < bytes; position += CHUNK_BYTES) {
+    for (let position = start; position < bytes; position += CHUNK_BYTES) {
       const chunk = Buffer.allocUnsafe(Math.min(CHUNK_BYTES, bytes - position))
       const count = await file.read(chunk, position)
       yield chunk.subarray(0, count)
@@ -46,6 +60,23 @@ export async function* readChunks(fs: FileSystem, path: string, bytes: number): 
     }
   } finally {
     await file.close()
+  }
+}
+
+/** Yields the result of `work` for each item in order, while it works on up to `width` items at once. */
+export async function* mapAhead<Item, Result>(
+  items: readonly Item[],
+  width: number,
+  work: (item: Item) => Promise<Result>
+): AsyncGenerator<Result> {
+  const running: Promise<Result>[] = []
+  for (let next = 0; next < items.length || running.length > 0;) {
+    while (next < items.length && running.length < width) {
+      running.push(work(items[next++]!))
+      // The caller may stop before it gets this result.
+      running.at(-1)!.catch(() => {})
+    }
+    yield await running.shift()!
   }
 }
 

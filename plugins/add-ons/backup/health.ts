@@ -40,6 +40,14 @@ const PRUNING_PROBLEM: Problem = {
   command: ['backup', 'list']
 }
 
+const UNSEALED_PROBLEM: Problem = {
+  kind: 'backupUnsealed',
+  severity: 'degraded',
+  title: 'Backups in the bucket are not sealed',
+  meaning: 'They are neither encrypted nor authenticated, and a restore needs --allow-unsealed',
+  remedy: 'Set myelin.backup.key and restart the node; see docs/how-to/back-up-to-a-bucket.md'
+}
+
 /**
  * Returns the `backup` component of /actuator/health. It is WARN if this node's last backup failed, is not current or could not prune, if
  * a scheduled backup was not taken, or if no node has backed up a context within the maximum age.
@@ -70,7 +78,7 @@ export function backupHealth(
       const canHelp = overdue.some(({ name }) => stores(name))
       const problems = overdue.length > 0 ? [overdueProblem(backups, canHelp)] : []
       const own = failure === undefined ? lastBackupProblems(backups) : [SCHEDULE_PROBLEM]
-      return healthOf([...own, ...problems], details)
+      return healthOf([...own, ...problems, ...(schedule?.isUnsealed ? [UNSEALED_PROBLEM] : [])], details)
     }
   }
 }

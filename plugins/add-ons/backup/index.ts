@@ -1,4 +1,4 @@
-import { existsSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { performance } from 'node:perf_hooks'
 import {
   ADMIN_CONTEXT,
@@ -34,17 +34,23 @@ import { BackupSchedule, parseSchedule } from './backup-schedule.js'
 import { BackupService } from './backup-service.js'
 import { FINDINGS } from './findings.js'
 import { backupHealth, backupMetrics } from './health.js'
+import { loadKeyring } from './keyring.js'
 import { nodeDirectories } from './node-directories.js'
 import PROPERTIES, { type BackupSettings } from './properties.js'
 import { recoveryRoutes } from './recovery/recovery-routes.js'
 import { RecoveryService } from './recovery/recovery-service.js'
+import { BackupCache } from './repository/backup-cache.js'
 import { isUrl, parseBucketUrl, repositoryOf } from './repository/locations.js'
+import type { Keyring } from './repository/sealing.js'
 import { restoreTarget } from './restore-target.js'
 import { BackupScriptSessions } from './script-backups.js'
 import { backupScriptRoutes } from './script-routes.js'
 
 const SETTINGS = Settings as Token<BackupSettings>
+const BackupKeys = token<Keyring>('backup/Keyring@1')
 const NODE = {
+  keyring: BackupKeys,
+  cache: BackupCache,
   administration: Administration,
   eventStore: EventStoreToken,
   fs: FileSystem,
@@ -65,6 +71,8 @@ export default definePlugin({
   config: PROPERTIES,
   findings: FINDINGS,
   services: [
+    provide(BackupKeys, SETTINGS, settings => loadKeyring(settings, readFileSync)),
+    provide(BackupCache, {}, () => new BackupCache()),
     provide(
       BackupService,
       { ...NODE, sequencer: Sequencer },
@@ -76,6 +84,7 @@ export default definePlugin({
           directories: nodeDirectories(settings),
           timePercent: settings.number('myelin.backup.time-percent'),
           verifyIntervalMs: settings.number('myelin.backup.verify-interval'),
+          timeZone: settings.string('myelin.backup.time-zone'),
           // Use twice the limit for appends. If the backup shares a disk with the node, the backup must fail first.
           freeBytesMin: 2 * settings.number('myelin.storage.free-bytes-min'),
           measureUtilization
@@ -94,10 +103,9 @@ export default definePlugin({
     provide(
       BackupCatalog,
       { ...NODE, backups: BackupService },
-      ({ fs, objectStores, settings, backups }) =>
+      ({ settings, backups, ...services }) =>
         new BackupCatalog({
-          fs,
-          objectStores,
+          ...services,
           destination: destinationOf(settings),
           location: settings.string('axoniq.axonserver.controldb-backup-location')!,
           directories: nodeDirectories(settings),
@@ -114,8 +122,14 @@ export default definePlugin({
         ...services,
         cron,
         timeZone: settings.string('myelin.backup.time-zone')!,
-        keep: settings.number('myelin.backup.keep'),
-        pruneExpired: settings.boolean('myelin.backup.prune-expired'),
+        retention: {
+          keep: settings.number('myelin.backup.keep'),
+          keepHourly: settings.number('myelin.backup.keep-hourly'),
+          keepDaily: settings.number('myelin.backup.keep-daily'),
+          keepMonthly: settings.number('myelin.backup.keep-monthly'),
+          pruneExpired: settings.boolean('myelin.backup.prune-expired')
+        },
+        hasChosenSealing: services.keyring.current !== undefined || services.keyring.allowsUnsealed,
         destination,
         needsAllContexts: () =>
           administration.nodes().some(({ name, role }) => name === administration.node && isBackupRole(role)),
@@ -200,6 +214,7 @@ function validateProperties(settings: BackupSettings): void {
   const cron = settings.string('myelin.backup.schedule')
   if (cron) parseSchedule(cron, Date.now(), settings.string('myelin.backup.time-zone'))
   destinationOf(settings)
+  loadKeyring(settings, readFileSync)
 }
 
 function destinationOf(settings: BackupSettings): string | undefined {

@@ -1,5 +1,6 @@
 import { Type } from '../../../src/api/index.js'
 import { NODE_ROLES } from '../../../src/cluster/index.js'
+import { KEY_SETS } from '../../../src/eventstore/index.js'
 import { GAP_CAUSES } from './gaps.js'
 
 // The upper bounds are the widths of the fields in which the journal and the event files store these numbers.
@@ -18,7 +19,7 @@ const { Optional } = Type
 const KEY_FILE_BYTES_MAX = 2 ** 30
 
 /** The fields that every format of the manifest must have, so that a release can recognize the backups of later ones. */
-export const ManifestHeader = Type.Object({ format: Id, version: Text })
+export const FormatSchema = Type.Object({ format: Id, version: Text })
 
 /** The membership is not listed in full, because a restore replaces the members. */
 const Position = Type.Object({
@@ -167,7 +168,22 @@ const ContextCheckpoint = Type.Object({
 })
 
 const Sha256 = Type.String({ pattern: '^[0-9a-f]{64}$' })
-const FILE = { path: Text, bytes: Uint32, sha256: Sha256, blocks: Optional(Type.Array(Sha256)) }
+const BlockRef = Type.String({ pattern: '^[0-9a-f]{64}(-[1-9][0-9]{0,6}(-[0-9a-f]{16})?)?$' })
+const FILE = { path: Text, bytes: Uint32, sha256: Sha256, blocks: Optional(Type.Array(BlockRef)) }
+
+const KeyFile = Type.Object({
+  ...FILE,
+  bytes: Type.Integer({ minimum: 0, maximum: KEY_FILE_BYTES_MAX }),
+  set: Optional(Type.StringEnum(KEY_SETS)),
+  kind: Optional(Type.StringEnum(['changes', 'nextDump'])),
+  lastKey: Optional(Text)
+})
+
+/** The name leaves no way out of the context's directory, and matches none of the node's other files there. */
+const IndexFile = Type.Object({
+  ...FILE,
+  name: Type.String({ pattern: '^tags(-[0-9]{1,10})?/[0-9-]{9,80}\\.tags$' })
+})
 
 const SegmentFile = Type.Object({
   ...FILE,
@@ -181,17 +197,41 @@ const SegmentFile = Type.Object({
   })
 })
 
-/** The types and bounds of a `Manifest`. Fields that are not listed are allowed. */
-export const ManifestSchema = Type.Object({
-  ...ManifestHeader.properties,
+const COMMON = {
+  ...FormatSchema.properties,
   node: Text,
   owner: Text,
   takenAtMs: Uint48,
   gaps: Type.Array(
     Type.Object({ context: Text, cause: Type.StringEnum(GAP_CAUSES), detail: Optional(Text) })
   ),
+  removedContexts: Optional(Texts)
+}
+
+const ErasureTrace = Type.Object({
+  names: Type.Array(Text, { minItems: 1 }),
+  count: Uint48,
+  recentIds: Type.Array(Text, { maxItems: 100 }),
+  compactions: Uint48,
+  firstToken: Uint48,
+  rewritten: Type.Object({ version: Uint48, to: Uint48 })
+})
+
+/** The types and bounds of a `BackupHeader`. */
+export const HeaderSchema = Type.Object({
+  ...COMMON,
+  adminIndex: Uint48,
+  bytes: Type.Integer({ minimum: 0 }),
+  contexts: Type.Array(Type.Object({ name: Text, group: Id, index: Uint48, nextToken: Uint48 })),
+  traces: Optional(Type.Array(ErasureTrace))
+})
+
+/** The types and bounds of a `Manifest`. Fields that are not listed are allowed. */
+export const ManifestSchema = Type.Object({
+  ...COMMON,
   warnings: Texts,
-  removedContexts: Optional(Texts),
+  dataKeys: Optional(TextMap),
+  pages: Optional(Type.Array(BlockRef)),
   admin: Type.Object({ position: Position, payload: ClusterMetadata }),
   contexts: Type.Array(
     Type.Object({
@@ -201,9 +241,9 @@ export const ManifestSchema = Type.Object({
       checkpoint: ContextCheckpoint,
       readers: Texts,
       segments: Type.Array(SegmentFile, { minItems: 1 }),
-      keys: Type.Array(
-        Type.Object({ ...FILE, bytes: Type.Integer({ minimum: 0, maximum: KEY_FILE_BYTES_MAX }) })
-      )
+      keys: Type.Array(KeyFile),
+      mark: Optional(Text),
+      indexes: Optional(Type.Array(IndexFile))
     })
   )
 })

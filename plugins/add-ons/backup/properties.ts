@@ -30,6 +30,27 @@ const PROPERTIES = [
     doc: 'Number of scheduled backups to retain. Of older ones, only the contexts with data that no other backup has are retained.'
   },
   {
+    name: 'myelin.backup.keep-hourly',
+    type: 'int',
+    default: 0,
+    min: 0,
+    doc: 'Number of hours whose last scheduled backup is retained too.'
+  },
+  {
+    name: 'myelin.backup.keep-daily',
+    type: 'int',
+    default: 0,
+    min: 0,
+    doc: 'Number of days whose last scheduled backup is retained too.'
+  },
+  {
+    name: 'myelin.backup.keep-monthly',
+    type: 'int',
+    default: 0,
+    min: 0,
+    doc: 'Number of months whose last scheduled backup is retained too.'
+  },
+  {
     name: 'myelin.backup.prune-expired',
     type: 'boolean',
     default: false,
@@ -41,12 +62,31 @@ const PROPERTIES = [
     doc: 'URL of a [bucket](../how-to/back-up-to-a-bucket.md) for scheduled backups, such as `s3://backups/myelin`. They are then written to `scheduled` under it, and not to the disk.'
   },
   {
+    name: 'myelin.backup.key',
+    type: 'string',
+    sensitive: true,
+    protects: 'data',
+    doc: 'The key that [seals backups in a bucket](../how-to/back-up-to-a-bucket.md): `secret:FILE` for a file in `myelin.secrets.directory`, or at least 32 random characters. They cannot be restored without it.'
+  },
+  {
+    name: 'myelin.backup.former-keys',
+    type: 'list',
+    sensitive: true,
+    doc: 'Earlier values of `myelin.backup.key`, which open the backups from before a rotation.'
+  },
+  {
+    name: 'myelin.backup.allow-unsealed',
+    type: 'boolean',
+    default: false,
+    doc: 'Allow backups to a bucket without a key, and trust such backups. Whoever can write to the bucket then controls a restored cluster.'
+  },
+  {
     name: 'myelin.backup.verify-interval',
     type: 'duration',
     default: '7d',
     min: 0,
     unit: 'h',
-    doc: 'How often backups to a bucket download and verify each file that they reuse. With `0`, every backup verifies all files, as in a directory.'
+    doc: 'How often backups read and verify the data that they reuse. With `0`, every backup does. In a directory, scheduled backups do so at least every 12 hours, and others every time.'
   },
   {
     name: 'myelin.backup.time-percent',

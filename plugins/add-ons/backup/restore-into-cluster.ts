@@ -1,13 +1,14 @@
 import { BackedUpMetadata, checkName } from '../../../src/cluster/index.js'
 import {
   BACKUP_CONTEXT_ID,
+  builtInSchema,
   PreservedState,
   renameCheckpoint,
   restoreTarget,
   writeNote
 } from '../../../src/eventstore/index.js'
 import { reasonOf } from '../../../src/kernel/index.js'
-import { removeSegments } from '../../../src/storage/index.js'
+import { removeSegments, type SegmentDirectory } from '../../../src/storage/index.js'
 import { BackupFileRestorer, type RestoreOptions } from './backup-file-restorer.js'
 
 /**
@@ -53,8 +54,9 @@ export async function restoreIntoCluster(
   const write = async ({ name, dcb, saved, location, store }: (typeof stores)[number]) => {
     const { position } = saved
     const checkpoint = renameCheckpoint(saved.checkpoint, saved.name, name)
-    await removeSegments(location, { kind: 'ordered' })
+    await removeFiles(location)
     await files.copyEvents(saved, location.directory)
+    await files.copyIndexes(saved, location.directory)
     await writeNote(location, { reason: 'restored', context: name, atMs: manifest.takenAtMs })
     const segments = saved.segments.map(({ summary }) => summary)
     const logEnd = { index: position.index, term: position.term }
@@ -66,7 +68,7 @@ export async function restoreIntoCluster(
   for (const [i, current] of stores.entries())
     await write(current).catch(async (error: unknown) => {
       // No erasure would reach these files. The complete stores stay, because the node may already be using them.
-      if (!(await current.store.isComplete())) await removeSegments(current.location, { kind: 'ordered' })
+      if (!(await current.store.isComplete())) await removeFiles(current.location)
       if (i === 0) throw error
       const [done, rest] = [stores.slice(0, i), stores.slice(i)].map(some => some.map(({ name }) => name))
       throw new Error(
@@ -74,4 +76,9 @@ export async function restoreIntoCluster(
       )
     })
   return stores
+}
+
+async function removeFiles(location: SegmentDirectory): Promise<void> {
+  await builtInSchema().removeFiles(location)
+  await removeSegments(location, { kind: 'ordered' })
 }

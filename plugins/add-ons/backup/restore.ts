@@ -5,7 +5,12 @@ import {
   type NodeDescription,
   toSingleNodePosition
 } from '../../../src/cluster/index.js'
-import { type GroupCheckpoint, renameCheckpoint, StateImport } from '../../../src/eventstore/index.js'
+import {
+  builtInSchema,
+  type GroupCheckpoint,
+  renameCheckpoint,
+  StateImport
+} from '../../../src/eventstore/index.js'
 import {
   type FileSystem,
   type KeyValueStore,
@@ -58,21 +63,32 @@ export async function restoreAsNewCluster(options: ClusterRestoreOptions): Promi
       position: toSingleNodePosition(manifest.admin.position, node.name),
       payload: configuration
     })
-    for (const { name, group, contextId, directory } of configuration.contexts) {
-      const saved = files.contexts.find(context => context.group === group)!
-      const destination = await files.contextDirectories.resolve(directory)
-      await files.copyEvents(saved, destination, target.suffix + PARTIAL_SUFFIX)
-      for await (const items of files.keys(saved)) await stateImport.addKeys(contextId, items)
-      const summaries = saved.segments.map(({ summary }) => summary)
-      await stateImport.addSegments(
-        contextId,
-        summaries.filter(({ segment }) => segment < saved.checkpoint.segments.segment)
-      )
-      groups.set(group, {
-        position: toSingleNodePosition(saved.position, node.name),
-        payload: renameCheckpoint(saved.checkpoint, saved.name, name)
-      })
+    const contexts = configuration.contexts.map(record => ({
+      ...record,
+      saved: files.contexts.find(({ group }) => group === record.group)!
+    }))
+    const copyFiles = async () => {
+      for (const { saved, directory } of contexts) {
+        const destination = await files.contextDirectories.resolve(directory)
+        await files.copyEvents(saved, destination, target.suffix + PARTIAL_SUFFIX)
+        await files.copyIndexes(saved, destination)
+      }
     }
+    const importState = async () => {
+      for (const { saved, name, group, contextId } of contexts) {
+        for await (const items of files.keys(saved)) await stateImport.addKeys(contextId, items)
+        const summaries = saved.segments.map(({ summary }) => summary)
+        await stateImport.addSegments(
+          contextId,
+          summaries.filter(({ segment }) => segment < saved.checkpoint.segments.segment)
+        )
+        groups.set(group, {
+          position: toSingleNodePosition(saved.position, node.name),
+          payload: renameCheckpoint(saved.checkpoint, saved.name, name)
+        })
+      }
+    }
+    await files.overlap(copyFiles, importState)
     await stateImport.finish(groups)
   } catch (error) {
     await store.close()
@@ -123,6 +139,8 @@ async function discardPartialRestore(fs: FileSystem, target: RestoreTarget): Pro
       `A restore into this node was interrupted, but the event files in ${others.join(', ')} may be the only copy of their events. Nothing was removed. Move them elsewhere, then run the restore again`
     )
   for (const [directory, paths] of await findEventFiles(fs, target, PARTIAL_SUFFIX)) {
+    // The index files go first, because only the event files show which directories the restore has written to.
+    await builtInSchema().removeFiles({ fs, directory, suffix: target.suffix })
     for (const path of paths) await fs.remove(path)
     await fs.syncDirectory(directory)
   }

@@ -4,14 +4,16 @@ import { BACKUP_SUFFIX, builtInSchema, firstTokenOfCheckpoint } from '../../../s
 import { readProduct } from '../../../src/kernel/index.js'
 import { segmentFileName } from '../../../src/storage/index.js'
 import { findSchemaViolation, type JsonSchema } from '../../../src/wire/index.js'
+import type { BackupHeader } from './header.js'
 import {
   CONTEXTS_DIRECTORY,
   type ContextManifest,
   contextFiles,
   FORMAT_VERSION,
+  flatName,
   type Manifest
 } from './manifest.js'
-import { ManifestHeader, ManifestSchema } from './manifest-schema.js'
+import { FormatSchema, HeaderSchema, ManifestSchema } from './manifest-schema.js'
 
 /** A real manifest is less than ten levels deep. A much deeper one would overflow the stack when it is compared or stored. */
 const DEPTH_MAX = 32
@@ -20,35 +22,48 @@ const QUOTED_CHARACTERS_MAX = 200
 const VERSION_MIN = '0.5.0-0'
 
 /**
- * Returns `json` as a manifest, or throws an error that names its first invalid field. The manifest's checksum detects only accidents,
- * because anyone who edits the file can recompute it. A valid manifest names only files inside the backup, and gives each context its own
- * directory and ids.
+ * Returns `json` as a manifest, or throws an error that names its first invalid field. Unless the backup is sealed, anyone who can edit the
+ * file can recompute its checksum. A valid manifest names only files inside the backup, and gives each context its own directory and ids.
  */
 export async function validateManifest(json: unknown, directory: string): Promise<Manifest> {
-  const invalid = (problem: string) =>
-    new Error(`The manifest in ${directory} is invalid: ${problem}. Use another backup`)
+  await validate(json, ManifestSchema, directory)
+  const [problem] = findInconsistencies(json as Manifest)
+  if (problem !== undefined) throw invalidManifestError(directory, problem)
+  return json as Manifest
+}
+
+/** Like `validateManifest`, for the header of a manifest in a bucket. */
+export async function validateHeader(json: unknown, directory: string): Promise<BackupHeader> {
+  await validate(json, HeaderSchema, directory)
+  return json as BackupHeader
+}
+
+async function validate(json: unknown, schema: JsonSchema, directory: string): Promise<void> {
   const requireSchema = async (schema: JsonSchema) => {
     const violation = await findSchemaViolation(schema, json)
-    if (violation !== undefined)
-      throw invalid(`${violation.path === '' ? 'it' : quote(violation.path)} ${violation.problem}`)
+    if (violation === undefined) return
+    const where = violation.path === '' ? 'it' : quote(violation.path)
+    throw invalidManifestError(directory, `${where} ${violation.problem}`)
   }
-  await requireSchema(ManifestHeader)
-  const manifest = json as Manifest
-  if (semver.valid(manifest.version) === null) throw invalid(`${quote(manifest.version)} is not a version`)
+  await requireSchema(FormatSchema)
+  const { format, version: written } = json as Manifest
+  if (semver.valid(written) === null)
+    throw invalidManifestError(directory, `${quote(written)} is not a version`)
   const { version } = readProduct()
-  if (manifest.format > FORMAT_VERSION || semver.gt(manifest.version, version))
+  if (format > FORMAT_VERSION || semver.gt(written, version))
     throw new Error(
-      `The backup in ${directory} was written by Myelin ${manifest.version}, but this is version ${version}: use ${manifest.version} or later`
+      `The backup in ${directory} was written by Myelin ${written}, but this is version ${version}: use ${written} or later`
     )
-  if (semver.lt(manifest.version, VERSION_MIN))
+  if (semver.lt(written, VERSION_MIN))
     throw new Error(
-      `The backup in ${directory} was written by Myelin ${manifest.version}, and this version reads only the backups of 0.5 and later. Restore it with the version that wrote it, and upgrade one release at a time`
+      `The backup in ${directory} was written by Myelin ${written}, and this version reads only the backups of 0.5 and later. Restore it with the version that wrote it, and upgrade one release at a time`
     )
-  if (isDeeperThan(DEPTH_MAX, json)) throw invalid('it is nested too deeply')
-  await requireSchema(ManifestSchema)
-  const [problem] = findInconsistencies(manifest)
-  if (problem !== undefined) throw invalid(problem)
-  return manifest
+  if (isDeeperThan(DEPTH_MAX, json)) throw invalidManifestError(directory, 'it is nested too deeply')
+  await requireSchema(schema)
+}
+
+function invalidManifestError(directory: string, problem: string): Error {
+  return new Error(`The manifest in ${directory} is invalid: ${problem}. Use another backup`)
 }
 
 function* findInconsistencies({ admin, contexts }: Manifest): Generator<string> {
@@ -103,13 +118,15 @@ function* findInconsistencies({ admin, contexts }: Manifest): Generator<string> 
 }
 
 function* findFileInconsistencies(context: ContextManifest, directory: string): Generator<string> {
-  const { name, segments, keys, checkpoint } = context
+  const { name, segments, keys, indexes = [], checkpoint } = context
   const expected = [
     ...segments.map(({ summary }) => segmentFileName(summary.segment, BACKUP_SUFFIX)),
-    ...keys.map((_, i) => `${i}.keys`)
+    ...keys.map(({ path }, i) => /\/(\d{1,15}\.keys)$/.exec(path)?.[1] ?? `${i}.keys`),
+    ...indexes.map(flatName)
   ].map(file => `${CONTEXTS_DIRECTORY}/${directory}/${file}`)
   for (const [i, { path }] of contextFiles(context).entries())
     if (path !== expected[i]) yield `the path ${quote(path)} should be ${expected[i]}`
+  yield* findDuplicates('files have the path', expected)
   for (const [i, { path, bytes, summary }] of segments.entries()) {
     if (bytes !== summary.fileLength || bytes < summary.dataLength) yield `the sizes of ${path} do not agree`
     const next = segments[i + 1]?.summary.segment

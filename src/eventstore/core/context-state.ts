@@ -5,7 +5,14 @@ import { scanStoredEvent } from './append/stored-event.js'
 import { ApplyThrottle } from './apply-throttle.js'
 import { decodeEntryHeader, type EntryHeader } from './entry.js'
 import type { ContextOptions } from './event-store-options.js'
-import type { AppendResult, BackgroundServices, FeatureState, StateServices, Transaction } from './feature.js'
+import type {
+  AppendResult,
+  BackgroundServices,
+  FeatureState,
+  IndexFile,
+  StateServices,
+  Transaction
+} from './feature.js'
 import type { FeatureInstances, FeatureSet } from './feature-set.js'
 import type { AggregateIndex } from './index/aggregate-index.js'
 import { type IndexedSegments, indexTransaction, openIndexedSegments } from './index/indexed-segments.js'
@@ -158,6 +165,11 @@ export class ContextState implements StateServices {
   /** See `FeatureState.fileBytes`. */
   get featureFileBytes(): number {
     return this.#opened.reduce((sum, { fileBytes = 0 }) => sum + fileBytes, 0)
+  }
+
+  /** See `FeatureState.indexFiles`. */
+  indexFiles(nextToken: number): IndexFile[] {
+    return this.#opened.flatMap(state => state.indexFiles?.(nextToken) ?? [])
   }
 
   /** See `FeatureState.isRewritingSegments`. */

@@ -15,6 +15,7 @@ import type { ContextPlugins } from './interceptor-fence.js'
 import type { RepairSources, Sequencer } from './ports.js'
 import type { EventTrackerOptions } from './read/event-tracker.js'
 import type { TailNotifier } from './read/tail-notifier.js'
+import type { ChangeLog } from './state/change-log.js'
 import type { StateSchema } from './state-schema.js'
 
 /** Options of the event store's core. `assemble.ts` adds the options of the features. */
@@ -113,6 +114,7 @@ export interface EventStoreDeps {
 /** The external dependencies plus the state schema. The core passes this object around internally. */
 export interface CoreDeps extends EventStoreDeps {
   readonly schema: StateSchema
+  readonly changeLog: ChangeLog
 }
 
 /** A context as defined in the cluster metadata. `directory` is unique among all contexts that have ever existed. */

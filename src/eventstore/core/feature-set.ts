@@ -45,7 +45,9 @@ const NODE_KEY_KINDS: readonly number[] = [
   KeyKind.log,
   KeyKind.erasure,
   KeyKind.scrub,
-  KeyKind.manifest
+  KeyKind.manifest,
+  KeyKind.changeLog,
+  KeyKind.changeLogHead
 ]
 
 /** Fields of checkpoints and transfer manifests that are reserved for the core. */

@@ -110,6 +110,8 @@ export interface FeatureState<Saved = undefined> {
   verifyFiles?(throttle: BeforeReadHook): Promise<void>
   /** The size of the feature's own files, in bytes. It counts towards the storage quota. */
   readonly fileBytes?: number
+  /** Lists the immutable files that index only events before `nextToken`. A backup copies them, so that a restore need not rebuild them. */
+  indexFiles?(nextToken: number): IndexFile[]
   /** Whether the feature still has to rewrite segment files of this replica. Only for features that modify events. */
   readonly isRewritingSegments?: boolean
   /** Returns the first token whose timestamp may have been changed to `instantMs` or later. Only for features that modify events. */
@@ -118,6 +120,13 @@ export interface FeatureState<Saved = undefined> {
   startWork?(services: BackgroundServices): void
   /** Stops all background work. Called before the event files are closed. */
   close?(): Promise<void>
+}
+
+/** A file that a feature has derived from the events. When it opens the file, the feature checks that it matches them. */
+export interface IndexFile {
+  /** A subdirectory of the context's directory and a file name, separated by `/`. */
+  readonly name: string
+  readonly bytes: number
 }
 
 /** The services that the core provides to a feature's state. */

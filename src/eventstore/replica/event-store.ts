@@ -26,10 +26,11 @@ import type {
 import type { FeatureSet } from '../core/feature-set.js'
 import { IndexMemory } from '../core/index/index-memory.js'
 import { TailNotifier } from '../core/read/tail-notifier.js'
+import { ChangeLog } from '../core/state/change-log.js'
 import { initialKeySpace, KeyKind } from '../core/state/keys.js'
 import { hasKeys, KeySpacePurger } from '../core/state/purge.js'
 import type { ContextCheckpoint } from '../core/state-schema.js'
-import { PinnedState } from './backup/pinned-state.js'
+import { type FindEarlierKeys, PinnedState } from './backup/pinned-state.js'
 import { ContextRemoval } from './context-removal.js'
 import { Adoption } from './detached/adoption.js'
 import { DetachedReader } from './detached/detached-reader.js'
@@ -78,10 +79,12 @@ export class EventStore {
     unprotected: EventStoreDeps,
     private readonly features: FeatureSet
   ) {
-    const deps = { ...unprotected, schema: features, fs: protectEventFiles(unprotected.fs, options.suffix) }
+    const changeLog = new ChangeLog(unprotected.store, features)
+    const fs = protectEventFiles(unprotected.fs, options.suffix)
+    const deps = { ...unprotected, schema: features, fs, store: changeLog.store, changeLog }
     this.deps = deps
     this.unavailable = new UnavailableContexts(deps.log)
-    this.#purger = new KeySpacePurger(deps.store, features.keyKinds)
+    this.#purger = new KeySpacePurger(changeLog, features.keyKinds)
     this.readResources = createReadResources({
       clock: deps.clock,
       cacheBytesMax: options.readCacheBytesMax,
@@ -134,6 +137,7 @@ export class EventStore {
   async open(): Promise<ReadonlyMap<number, GroupCheckpoint>> {
     await this.deps.fs.createDirectory(this.options.directory)
     await this.deps.store.open()
+    await this.deps.changeLog.open()
     const restored = new Map(await this.checkpointer.restore())
     await this.erasure.open()
     await this.#guard.start()
@@ -244,7 +248,8 @@ export class EventStore {
    */
   pin(
     definitions: readonly ContextDefinition[],
-    onSkipped?: (definition: ContextDefinition, reason: string) => void
+    onSkipped?: (definition: ContextDefinition, reason: string) => void,
+    findEarlier?: FindEarlierKeys
   ): PinnedState {
     const contexts = definitions.flatMap(definition => {
       try {
@@ -258,7 +263,9 @@ export class EventStore {
       }
       return []
     })
-    const pinned: PinnedState = new PinnedState(this.deps, contexts, () => this.#pinned.delete(pinned))
+    const pinned: PinnedState = new PinnedState(this.deps, contexts, findEarlier, () =>
+      this.#pinned.delete(pinned)
+    )
     this.#pinned.add(pinned)
     return pinned
   }

@@ -36,6 +36,8 @@ export function isSameSegment(a: SegmentSummary, b: SegmentSummary): boolean {
 export interface SegmentToVerify extends SegmentSummary {
   /** Awaited before each chunk of records is read, to throttle the verification. */
   readonly beforeRead?: () => Promise<void>
+  /** An earlier state of the segment, from when it was active. Only what follows is read, and it must continue that state. */
+  readonly after?: SegmentSummary | undefined
 }
 
 /** Verifies every event and record of a file, and its footer. Throws StorageCorruptionError unless it is the expected segment. */
@@ -53,7 +55,7 @@ export async function verifySegment(
   })
 }
 
-/** Like `verifySegment`, for a file that arrives as a stream. `path` names it in errors. */
+/** Like `verifySegment`, for a file that arrives as a stream, which starts at the end of `after`. `path` names it in errors. */
 export async function verifySegmentChunks(
   path: string,
   chunks: AsyncIterable<Buffer>,
@@ -125,14 +127,19 @@ export function decodeTrailerSummary(bytes: Buffer, fileLength: number): Segment
 /** Verifies and visits the records of a file, up to `dataLength`. */
 export function scanFile(
   file: ReadableFile,
-  { segment, dataLength, beforeRead }: SegmentToVerify,
+  { segment, dataLength, beforeRead, after }: SegmentToVerify,
   visit: RecordVisitor = () => {}
 ): Promise<ScanResult> {
   const read = async (target: Buffer, position: number) => {
     await beforeRead?.()
     await createExactReader(file)(target, position)
   }
-  return scanRecords({ path: file.path, firstToken: segment, length: dataLength, read }, visit)
+  const start = after && {
+    firstToken: after.nextToken,
+    position: after.dataLength,
+    recordsCrc: after.recordsCrc
+  }
+  return scanRecords({ path: file.path, firstToken: segment, ...start, length: dataLength, read }, visit)
 }
 
 /**

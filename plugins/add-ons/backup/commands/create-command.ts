@@ -1,4 +1,4 @@
-import type { NamedCommand } from '../../../../src/cli/index.js'
+import { type NamedCommand, UsageError } from '../../../../src/cli/index.js'
 import type { BackupProgress, BackupReport, BackupStarted, BackupStatus } from '../backup-status.js'
 import { isContextMissing, NOT_CURRENT_EXIT_CODE } from '../gaps.js'
 import { isUrl, parseBucketUrl } from '../repository/locations.js'
@@ -7,15 +7,22 @@ import { describeContext, joinLines } from './output.js'
 import { pollUntilEnded } from './poll.js'
 
 const STATUS_PATH = '/v1/backups'
+const COUNT_OPTIONS = {
+  keep: 'keep',
+  'keep-hourly': 'keepHourly',
+  'keep-daily': 'keepDaily',
+  'keep-monthly': 'keepMonthly'
+}
 const ADVICE = 'Run the same command again to resume the backup'
 
 /** Implements `myelin backup create`: starts a backup on the node and polls until it has finished. */
 export const createCommand: NamedCommand['run'] = async (options, server, warn) => {
-  const keep = options.text('keep')
+  const counts = Object.entries(COUNT_OPTIONS).filter(([option]) => options.isGiven(option))
+  if (counts.length > 0 && !options.isGiven('keep')) throw new UsageError(`--${counts[0]![0]} needs --keep`)
   const target = options.operands[0]!
   const request = {
     ...(isUrl(target) ? { url: parseBucketUrl(target) } : { folder: target }),
-    ...(keep !== undefined && { keep: Number(keep) }),
+    ...Object.fromEntries(counts.map(([option, member]) => [member, Number(options.text(option))])),
     ...(options.has('prune-expired') && { pruneExpired: true }),
     ...(options.has('stored-only') && { storedOnly: true })
   }

@@ -7,6 +7,12 @@ const LATEST = {
   description: 'use the newest current backup under that directory or URL'
 }
 
+const ALLOW_UNSEALED = {
+  flags: '--allow-unsealed',
+  description:
+    'accept a backup in a bucket that was taken without a backup key, and that anyone may have changed'
+}
+
 /** The code of each command is loaded lazily, so that the help and the completion are quick. */
 const commands: NamedCommand[] = [
   {
@@ -27,6 +33,12 @@ const commands: NamedCommand[] = [
           "after the backup, retain only this many of the node's backups in the parent directory; of older ones, only the contexts with unique data are retained"
       },
       {
+        flags: '--keep-hourly <count>',
+        description: 'with --keep: also retain the last backup of this many hours'
+      },
+      { flags: '--keep-daily <count>', description: 'the same for days' },
+      { flags: '--keep-monthly <count>', description: 'the same for months' },
+      {
         flags: '--prune-expired',
         description:
           'with --keep: also remove backups whose only unique data consists of events deleted by retention'
@@ -43,8 +55,9 @@ const commands: NamedCommand[] = [
     group: GROUP,
     summary: 'list the backups of a node, or in a directory or bucket',
     description:
-      'By default, a running node lists the backups in axoniq.axonserver.controldb-backup-location and myelin.backup.destination, newest first. Only their manifests are read; use backup verify to check the other files.',
+      'By default, a running node lists the backups in axoniq.axonserver.controldb-backup-location and myelin.backup.destination, newest first. Only the headers of their manifests are read; use backup verify to check the other files.',
     operands: { usage: '[location]', description: 'a directory or URL to search, without asking a node' },
+    options: [ALLOW_UNSEALED],
     run: async (...args) => (await import('./list-command.js')).listCommand(...args)
   },
   {
@@ -55,17 +68,26 @@ const commands: NamedCommand[] = [
       'No running node is needed. The exit code is 1 if a file is corrupt or missing, and 3 if the backup is intact, but is not current or has been reduced.',
     operands: OPERANDS,
     isLocal: true,
-    options: [LATEST],
+    options: [LATEST, ALLOW_UNSEALED],
     async run(options, { isJson }, warn) {
       const { openOperand, prepareKernel } = await import('./locate.js')
-      const backup = await openOperand(
-        options.operands[0]!,
-        options.has('latest'),
-        () => prepareKernel([]),
-        warn
-      )
+      const backup = await openOperand(options.operands[0]!, options, () => prepareKernel([]), warn)
       return (await import('./verify-command.js')).verifyCommand(backup, isJson)
     }
+  },
+  {
+    name: 'backup delete',
+    group: GROUP,
+    summary: 'delete a backup, and the data that only it needs',
+    description:
+      'No running node is needed, and a backup may be running. It also deletes what backup list shows as incomplete. Nothing checks that other backups have the same events.',
+    operands: OPERANDS,
+    isLocal: true,
+    confirmation: args => ({
+      name: args.operands[0]!.replace(/\/$/, '').split('/').at(-1)!,
+      warning: 'The backup may hold the only copy of some events.'
+    }),
+    run: async (args, { isJson }) => (await import('./delete-command.js')).deleteCommand(args, isJson)
   },
   {
     name: 'backup restore',
@@ -76,6 +98,7 @@ const commands: NamedCommand[] = [
     operands: OPERANDS,
     options: [
       LATEST,
+      ALLOW_UNSEALED,
       { flags: '-c, --context <names...>', description: 'restore only these contexts' },
       {
         flags: '--into <name>',

@@ -17,7 +17,9 @@ export async function listCommand(
   const list: Omit<BackupList, 'node'> & { node?: string } =
     operand === undefined
       ? await server.get<BackupList>('/internal/backups/list', TIMEOUT_MS).catch(explainNotLoaded)
-      : await new BackupCatalog(await locate(operand, () => prepareKernel([]))).list()
+      : await new BackupCatalog(
+          await locate(operand, () => prepareKernel([]), options.has('allow-unsealed'))
+        ).list()
   if (server.isJson) return joinLines([JSON.stringify(list)])
   const { node, location, backups, isTruncated, schedule } = list
   for (const { name, problem, removedContexts, retained } of backups) {
@@ -31,12 +33,24 @@ export async function listCommand(
   const table =
     backups.length === 0
       ? `${node === undefined ? 'There are' : `${node} has`} no backups in ${location}\n`
-      : autoWidthTable([['Directory', 'Taken', 'Node', 'State', 'Size', 'Contexts'], ...backups.map(toRow)])
+      : autoWidthTable([
+          ['Directory', 'Taken', 'Node', 'State', 'Size', 'Contexts', 'Events'],
+          ...backups.map(toRow)
+        ])
   if (schedule?.nextAtMs === undefined) return table
   return `${table}The next scheduled backup starts at ${formatTime(schedule.nextAtMs)}\n`
 }
 
 function toRow({ folder, takenAtMs, node = '-', state, bytes, contexts }: BackupEntry): unknown[] {
-  if (takenAtMs === undefined || bytes === undefined) return [folder, '-', node, state, '-', '-']
-  return [folder, formatTime(takenAtMs), node, state, `${(bytes / 1e6).toFixed(1)} MB`, contexts.length]
+  if (takenAtMs === undefined || bytes === undefined) return [folder, '-', node, state, '-', '-', '-']
+  const events = contexts.reduce((sum, { lastToken }) => sum + lastToken + 1, 0)
+  return [
+    folder,
+    formatTime(takenAtMs),
+    node,
+    state,
+    `${(bytes / 1e6).toFixed(1)} MB`,
+    contexts.length,
+    events
+  ]
 }

@@ -30,6 +30,7 @@ import {
   joinLines,
   stalenessWarnings
 } from './output.js'
+import { progressPrinter } from './progress.js'
 
 const PREFIX = 'axoniq.axonserver'
 const PROPERTY = /^(--|-D)[^=]+\./
@@ -56,7 +57,7 @@ export async function restoreCommand(
     const reason = await prepareBootstrap(kernel, warn).finally(() => kernel.stop())
     if (reason !== undefined) return joinLines([`Nothing was restored, because ${reason}.`])
   }
-  const backup = await openOperand(location, parsed.has('latest'), prepare, warn)
+  const backup = await openOperand(location, parsed, prepare, warn)
   const { directory, manifest, problems } = backup
   if (problems.length > 0 && parsed.list('context').length === 0)
     throw corruptBackupError(directory, problems[0]!)
@@ -68,7 +69,14 @@ export async function restoreCommand(
   }
   const kernel = await prepare()
   try {
-    const options = { ...backup, fs, names, target: restoreTarget(kernel.settings) }
+    const options = {
+      ...backup,
+      fs,
+      names,
+      target: restoreTarget(kernel.settings),
+      warn,
+      onProgress: progressPrinter(warn)
+    }
     const node = describeNode(kernel.settings)
     if (parsed.has('into-cluster')) {
       const stores = await withFullCollections(() => restoreIntoCluster(options))

@@ -1,5 +1,5 @@
 import { NOT_CURRENT_EXIT_CODE } from '../gaps.js'
-import { type OpenedBackup, verifyContext } from '../verify.js'
+import { isSealed, type OpenedBackup, verifyContext } from '../verify.js'
 import { backupJson, describeBackup, describeContext, joinLines, stalenessWarnings } from './output.js'
 
 /**
@@ -10,7 +10,8 @@ export async function verifyCommand(
   backup: OpenedBackup,
   isJson = false
 ): Promise<{ text: string; exitCode: number }> {
-  const { repository, directory, manifest, problems } = backup
+  const { repository, directory, manifest } = backup
+  const problems = [...backup.problems, ...((await repository.verifyRest?.(backup)) ?? [])]
   const { gaps } = manifest
   const report = [describeBackup(manifest), ...problems.map(problem => `  ${problem}`)]
   const intact: string[] = []
@@ -25,7 +26,11 @@ export async function verifyCommand(
   report.push(...stalenessWarnings(manifest))
   if (problems.length === 0 && intact.length === manifest.contexts.length)
     return {
-      text: joinLines(isJson ? [JSON.stringify(backupJson(backup))] : [...report, 'All files are intact.']),
+      text: joinLines(
+        isJson
+          ? [JSON.stringify(backupJson(backup))]
+          : [...report, `All files are intact${isSealed(backup) ? ' and authentic' : ''}.`]
+      ),
       exitCode: gaps.length > 0 ? NOT_CURRENT_EXIT_CODE : 0
     }
   const usable =
@@ -33,7 +38,7 @@ export async function verifyCommand(
       ? 'No context can be restored from the backup in this state.'
       : `The cluster metadata and the intact contexts can still be restored: myelin backup restore ${directory} --context ${intact.join(',')}`
   const repair = repository.isRemote
-    ? 'Delete any corrupt block. If the node still has the data, its next backup uploads what is missing, which also repairs this one.'
+    ? 'Delete any corrupt block. If the node still has the data, myelin backup create then uploads what is missing, which also repairs this one.'
     : 'If a full segment is corrupt, replace its file with the file of the same name from another backup or node, then verify the backup again.'
   throw new Error([`${directory} is corrupt.`, ...report, usable, repair].join('\n'))
 }

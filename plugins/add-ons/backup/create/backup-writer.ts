@@ -1,89 +1,137 @@
-import {
-  BACKUP_SUFFIX,
-  firstTokenOfCheckpoint,
-  type PinnedContext,
-  type PinnedSegment
-} from '../../../../src/eventstore/index.js'
-import { type Clock, readProduct, reasonOf, yieldToEventLoop } from '../../../../src/kernel/index.js'
-import {
-  type FileSystem,
-  isSameSegment,
-  StorageCorruptionError,
-  segmentFileName,
-  verifySegmentChunks
-} from '../../../../src/storage/index.js'
-import { readChunks, throttleChunks } from '../files.js'
+import { firstTokenOfCheckpoint } from '../../../../src/eventstore/index.js'
+import { readProduct } from '../../../../src/kernel/index.js'
+import type { FileSystem } from '../../../../src/storage/index.js'
+import { sha256Of } from '../files.js'
 import { type BackupGap, describeGaps } from '../gaps.js'
 import {
   type BackupFile,
+  bytesOf,
   CONTEXTS_DIRECTORY,
   type ContextManifest,
   contextFiles,
   FORMAT_VERSION,
-  type Manifest,
-  type SegmentFile
+  type Manifest
 } from '../manifest.js'
-import type {
-  BackupDraft,
-  BackupRepository,
-  DraftOptions,
-  EarlierFile,
-  NewFile
+import {
+  type BackupDraft,
+  type BackupRepository,
+  type DraftOptions,
+  skipUnreadable
 } from '../repository/backup-repository.js'
-import { readEarlierBackups } from './earlier-backups.js'
-import type { PinnedNodeState } from './node-state.js'
+import { openBackup } from '../verify.js'
+import { listSiblings } from './earlier-backups.js'
+import { FileWriter, SourceError } from './file-writer.js'
+import { type EarlierContext, KeyWriter } from './key-writer.js'
+import { type NodeStateOptions, type PinnedNodeState, pinNodeState } from './node-state.js'
 
-export interface BackupWriterOptions extends Omit<DraftOptions, 'owner' | 'earlier'> {
+export interface BackupWriterOptions extends DraftOptions, NodeStateOptions {
   readonly repository: BackupRepository
   /** The node's own disk. */
   readonly fs: FileSystem
-  readonly clock: Clock
-  readonly state: PinnedNodeState
   readonly node: string
   /** Whether to ignore contexts that the node does not store, instead of recording them as gaps. */
   readonly storedOnly: boolean
+  /** The directory of the node's last backup. After a rollback, another one may have higher log positions. */
+  readonly previous: string | undefined
+  readonly progress: { writtenBytes: number; reusedBytes: number }
+  readonly signal: AbortSignal
 }
 
-/** Thrown if the node cannot supply a segment, in which case the context is skipped. Any other error aborts the backup. */
-class SourceError extends Error {}
-
-/** Writes the pinned state of a node to a repository. */
+/** Pins the state of a node, and writes it to a draft. */
 export class BackupWriter {
-  private constructor(
+  /** The size of the files that are done. */
+  #bytes = 0
+
+  constructor(
     private readonly options: BackupWriterOptions,
-    private readonly earlier: DraftOptions['earlier'],
     private readonly draft: BackupDraft
   ) {}
 
-  /** Writes the backup and returns its manifest. The backup is incomplete until it is durable. */
-  static async write(options: BackupWriterOptions): Promise<Manifest> {
-    const earlier = await findEarlierFiles(options)
-    const draft = await options.repository.begin({ ...options, owner: options.state.owner, earlier })
-    return new BackupWriter(options, earlier, draft).#write()
+  /** Commits the draft, and returns its manifest. Throws AXONIQ-7000 if the node is not in a cluster. */
+  async write(): Promise<Manifest> {
+    const { options, draft } = this
+    const earlier = await this.#findEarlier()
+    const keys = new KeyWriter(draft, earlier, options.pause)
+    await keys.shareEarlier()
+    const state = await pinNodeState(options, options.signal, keys.findEarlier)
+    try {
+      if (state.owner !== options.owner) throw new Error('The node has become part of another cluster')
+      const mark = sha256Of(`${options.directory} ${options.takenAtMs}`).slice(0, 16)
+      const manifest = await draft.commit(await this.#writeContexts(state, keys, earlier, mark))
+      state.pinned.keys.confirm(mark)
+      this.#report(bytesOf(manifest.contexts.flatMap(contextFiles)))
+      return manifest
+    } finally {
+      await state.pinned.close()
+    }
   }
 
-  async #write(): Promise<Manifest> {
-    const { state } = this.options
+  /** Finds the newest copy of each context, by group. The newest backup alone is not enough, because it may lack a context. */
+  async #findEarlier(): Promise<Map<number, EarlierContext>> {
+    const { repository, directory, owner, previous, eventStore } = this.options
+    const wanted = new Set(eventStore.stores().map(({ options }) => options.group))
+    const found = new Map<number, EarlierContext>()
+    const { own } = await listSiblings(repository, directory, owner)
+    const isPrevious = (other: { directory: string }) => Number(other.directory === previous)
+    for (const { directory, header } of own.toSorted((a, b) => isPrevious(b) - isPrevious(a))) {
+      if (!this.draft.canShare(header)) continue
+      // A header without contexts may have had no room for them.
+      if (
+        header.contexts.length > 0 ? !header.contexts.some(({ group }) => wanted.has(group)) : found.size > 0
+      )
+        continue
+      const backup = await openBackup(repository, directory).catch(skipUnreadable)
+      if (backup === undefined) continue
+      this.draft.addEarlier?.(backup)
+      for (const context of backup.manifest.contexts)
+        if (wanted.delete(context.group)) found.set(context.group, { backup, context })
+    }
+    return found
+  }
+
+  async #writeContexts(
+    state: PinnedNodeState,
+    keyWriter: KeyWriter,
+    earlier: ReadonlyMap<number, EarlierContext>,
+    mark: string
+  ): Promise<Manifest> {
+    const { draft } = this
+    const directories = new Map(
+      Array.from(state.contexts, ([group, { directory }]) => [group, `${CONTEXTS_DIRECTORY}/${directory}`])
+    )
     // Write the state store keys first, because the store cannot reclaim space while they are pinned.
-    const keys = await this.#writeKeys()
+    const keys = await keyWriter.write(state.pinned.keys, directories)
+    this.#report(bytesOf([...keys.values()].flat()))
+    const onFile = ({ bytes }: BackupFile) => this.#report(this.#bytes + bytes)
     const contexts: ContextManifest[] = []
     const gaps = new Map(state.gaps.map(gap => [gap.context, gap]))
     for (const pinned of state.pinned.contexts) {
+      const { group, position, checkpoint } = pinned
+      const { name, readers } = state.contexts.get(group)!
+      const target = { draft, directory: directories.get(group)!, earlier: earlier.get(group), onFile }
       try {
-        contexts.push(await this.#writeContext(pinned, keys.get(pinned.group)!))
+        const files = await new FileWriter({ ...this.options, ...target }).write(pinned)
+        contexts.push({ name, group, position, checkpoint, readers, mark, keys: keys.get(group)!, ...files })
       } catch (error) {
         if (!(error instanceof SourceError)) throw error
-        const context = state.contexts.get(pinned.group)!.name
-        gaps.set(context, { context, cause: 'unreadable', detail: error.message })
+        gaps.set(name, { context: name, cause: 'unreadable', detail: error.message })
       }
     }
-    const manifest = this.#buildManifest(contexts, [...gaps.values()])
-    await this.draft.commit(manifest)
-    return manifest
+    return this.#buildManifest(state, contexts, [...gaps.values()])
   }
 
-  #buildManifest(contexts: readonly ContextManifest[], allGaps: readonly BackupGap[]): Manifest {
-    const { state, node, takenAtMs, storedOnly } = this.options
+  #report(bytes: number): void {
+    const { progress } = this.options
+    this.#bytes = bytes
+    progress.reusedBytes = Math.max(0, bytes - progress.writtenBytes)
+  }
+
+  #buildManifest(
+    { owner, admin }: PinnedNodeState,
+    contexts: readonly ContextManifest[],
+    allGaps: readonly BackupGap[]
+  ): Manifest {
+    const { node, takenAtMs, storedOnly } = this.options
     const excluded = allGaps.filter(({ cause }) => storedOnly && cause === 'notStored')
     const gaps = allGaps.filter(gap => !excluded.includes(gap))
     const warnings = describeGaps(gaps)
@@ -96,107 +144,7 @@ export class BackupWriter {
         warnings.push(
           `${name} starts at token ${firstTokenOfCheckpoint(checkpoint)}: retention has deleted the earlier events.`
         )
-    const { owner, admin } = state
     const { version } = readProduct()
     return { format: FORMAT_VERSION, version, node, owner, takenAtMs, gaps, warnings, admin, contexts }
   }
-
-  async #writeKeys(): Promise<ReadonlyMap<number, BackupFile[]>> {
-    const { state, pause } = this.options
-    const byGroup = new Map(state.pinned.contexts.map(({ group }) => [group, [] as BackupFile[]]))
-    for await (const { group, items } of state.pinned.keys(pause)) {
-      const files = byGroup.get(group)!
-      const path = `${this.#contextDirectory(group)}/${files.length}.keys`
-      await pause()
-      files.push(await this.draft.write({ path, bytes: items.length }, [items]))
-    }
-    return byGroup
-  }
-
-  async #writeContext(context: PinnedContext, keys: readonly BackupFile[]): Promise<ContextManifest> {
-    const { group, position, checkpoint } = context
-    const { name, readers } = this.options.state.contexts.get(group)!
-    const segments: SegmentFile[] = []
-    for (const source of context.segments) {
-      const { summary } = source
-      const path = `${this.#contextDirectory(group)}/${segmentFileName(summary.segment, BACKUP_SUFFIX)}`
-      await this.options.pause()
-      segments.push({ ...(await this.#writeSegment(source, path)), summary })
-    }
-    return { name, group, position, checkpoint, readers, segments, keys }
-  }
-
-  /** Reuses a segment from an earlier or interrupted backup, or else copies it. */
-  async #writeSegment(source: PinnedSegment, path: string): Promise<BackupFile> {
-    const { clock, pause } = this.options
-    const { summary } = source
-    const earlier = this.earlier.get(path)
-    const isUnchanged = earlier !== undefined && isSameSegment((earlier.file as SegmentFile).summary, summary)
-    if (isUnchanged && (await this.draft.share(earlier))) return earlier.file
-    // The scan reads ahead. Yield before pausing, so that the previous chunk is verified first and the throttle counts that work.
-    const beforeRead = () => yieldToEventLoop(clock).then(pause)
-    const file: NewFile = {
-      path,
-      bytes: summary.fileLength,
-      // Without this, a corrupt source would produce a backup that appears intact.
-      check: stored => verifySegmentChunks(path, stored, { ...summary, beforeRead })
-    }
-    return (await this.draft.resume?.(file)) ?? this.#copy(source, file)
-  }
-
-  /** Copies a segment. A corrupt segment is repaired first, if possible. */
-  async #copy(source: PinnedSegment, file: NewFile): Promise<BackupFile> {
-    if (source.fetch !== undefined) return this.#copyOnce(source, file)
-    if (!source.isIntact() && (await source.verify()) === 'corrupt')
-      throw new SourceError(
-        `${source.path} is corrupt and cannot be repaired: keep the earlier backups, and run "myelin status" for details`
-      )
-    return this.#copyOnce(source, file).catch(async (error: unknown) => {
-      if (!(error instanceof SourceError) || (await source.verify()) !== 'repaired') throw error
-      return this.#copyOnce(source, file)
-    })
-  }
-
-  async #copyOnce(source: PinnedSegment, file: NewFile): Promise<BackupFile> {
-    try {
-      return await this.draft.write(file, throttleChunks(this.#read(source), this.options.pause))
-    } catch (error) {
-      if (!(error instanceof StorageCorruptionError)) throw error
-      throw new SourceError(
-        `${source.path} is probably corrupt: keep the earlier backups, and back up another node. Verification of the copy failed: ${reasonOf(error)}`
-      )
-    }
-  }
-
-  async *#read({ path, summary, fetch }: PinnedSegment): AsyncGenerator<Buffer> {
-    try {
-      yield* fetch?.(0) ?? readChunks(this.options.fs, path, summary.fileLength)
-    } catch (error) {
-      throw new SourceError(reasonOf(error), { cause: error })
-    }
-  }
-
-  #contextDirectory(group: number): string {
-    return `${CONTEXTS_DIRECTORY}/${this.options.state.contexts.get(group)!.directory}`
-  }
-}
-
-/**
- * Indexes the files of all earlier backups. The newest backup alone is not enough, because it may lack a context. Only one manifest is in
- * memory at a time, however many backups there are.
- */
-async function findEarlierFiles({
-  repository,
-  directory,
-  state
-}: BackupWriterOptions): Promise<Map<string, EarlierFile>> {
-  const files = new Map<string, EarlierFile>()
-  for await (const backup of readEarlierBackups(repository, directory, state.owner)) {
-    if (backup.manifest === undefined) continue
-    const { takenAtMs, contexts } = backup.manifest
-    for (const file of contexts.flatMap(contextFiles))
-      if (takenAtMs > (files.get(file.path)?.takenAtMs ?? Number.NEGATIVE_INFINITY))
-        files.set(file.path, { directory: backup.directory, takenAtMs, file })
-  }
-  return files
 }

@@ -1,24 +1,43 @@
 import { dirname } from 'node:path'
-import type { Manifest } from '../manifest.js'
+import { mapAhead } from '../files.js'
+import { type BackupHeader, newestFirst } from '../header.js'
 import { type BackupRepository, skipUnreadable } from '../repository/backup-repository.js'
 import { childOf } from '../repository/locations.js'
-import { openBackup } from '../verify.js'
+
+/** A complete backup whose manifest has not been read. */
+export interface ListedBackup {
+  readonly directory: string
+  readonly header: BackupHeader
+}
+
+const READS_MAX = 8
 
 /**
- * Yields the backups that belong to `owner` and have the same parent as `directory`, in no particular order. A backup whose creation or
- * removal was interrupted has no manifest. The path `directory` must contain no symbolic links. Skips entries that are symbolic links or
- * cannot be read as backups.
+ * Lists the siblings of `directory`: the complete backups of all owners, and those of `owner` whose creation or removal was interrupted.
+ * The path must contain no symbolic links. Skips entries that are symbolic links or cannot be read as backups.
  */
-export async function* readEarlierBackups(
+export async function listSiblings(
   repository: BackupRepository,
   directory: string,
   owner: string
-): AsyncGenerator<{ readonly directory: string; readonly manifest?: Manifest }> {
-  for (const name of await repository.list(dirname(directory))) {
+): Promise<{ own: ListedBackup[]; others: ListedBackup[]; interrupted: string[] }> {
+  const complete: ListedBackup[] = []
+  const interrupted: string[] = []
+  const visit = async (name: string) => {
     const other = childOf(dirname(directory), name)
-    if (other === directory || (await repository.hasLink?.(other))) continue
-    const manifest = (await openBackup(repository, other).catch(skipUnreadable))?.manifest
-    if (manifest?.owner === owner) yield { directory: other, manifest }
-    else if ((await repository.incompleteOwner(other)) === owner) yield { directory: other }
+    if (other === directory || (await repository.hasLink?.(other))) return
+    const header = await repository.header(other).catch(skipUnreadable)
+    if (header !== undefined) complete.push({ directory: other, header })
+    else if ((await repository.incompleteOwner(other)) === owner) interrupted.push(other)
+  }
+  await Array.fromAsync(
+    mapAhead(await repository.list(dirname(directory)), repository.isRemote ? READS_MAX : 1, visit)
+  )
+  return {
+    own: complete
+      .filter(({ header }) => header.owner === owner)
+      .sort((a, b) => newestFirst(a.header, b.header)),
+    others: complete.filter(({ header }) => header.owner !== owner),
+    interrupted
   }
 }

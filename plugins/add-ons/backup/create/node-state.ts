@@ -1,5 +1,11 @@
 import { ADMIN_CONTEXT, ADMIN_GROUP, BackedUpMetadata } from '../../../../src/cluster/index.js'
-import type { EventStore, GroupCheckpoint, PinnedState, Sequencer } from '../../../../src/eventstore/index.js'
+import type {
+  EventStore,
+  FindEarlierKeys,
+  GroupCheckpoint,
+  PinnedState,
+  Sequencer
+} from '../../../../src/eventstore/index.js'
 import { type Clock, sleep } from '../../../../src/kernel/index.js'
 import { ServerError } from '../../../../src/wire/index.js'
 import type { BackupGap } from '../gaps.js'
@@ -39,14 +45,18 @@ const CHECKPOINTS_MAX = 2
  * covers a read index that was obtained during this call (Raft dissertation §6.4). Any other group is recorded as a gap, but is still saved
  * if possible, because a backup matters most when the cluster is degraded.
  */
-export async function pinNodeState(options: NodeStateOptions, signal: AbortSignal): Promise<PinnedNodeState> {
+export async function pinNodeState(
+  options: NodeStateOptions,
+  signal: AbortSignal,
+  findEarlier: FindEarlierKeys
+): Promise<PinnedNodeState> {
   const { eventStore, clock } = options
   const readIndexes: ReadIndexes = new Map()
   for (let attempt = 1; ; attempt++) {
     await awaitBarriers(options, readIndexes)
     await writeCheckpoint(eventStore, readIndexes)
     const { state, mayImprove } = await eventStore.checkpointer.runExclusive(() =>
-      pinNewest(eventStore, readIndexes)
+      pinNewest(eventStore, readIndexes, findEarlier)
     )
     if (!mayImprove || attempt === ATTEMPTS_MAX) return state
     await state.pinned.close()
@@ -58,6 +68,26 @@ export async function pinNodeState(options: NodeStateOptions, signal: AbortSigna
 export function currentOwner({ checkpointer }: EventStore): string | undefined {
   const admin = checkpointer.newest(ADMIN_GROUP)
   return admin && ownerOf(new BackedUpMetadata(admin))
+}
+
+/** Like `currentOwner`, but first catches up if the node has only just joined. Throws AXONIQ-7000 if it is in no cluster. */
+export async function requireOwner({ eventStore, sequencer }: NodeStateOptions): Promise<string> {
+  const read = async () => {
+    await eventStore.checkpointer.advanceTo(ADMIN_GROUP, sequencer.applied(ADMIN_GROUP).index)
+    const admin = eventStore.checkpointer.newest(ADMIN_GROUP)
+    return admin && new BackedUpMetadata(admin)
+  }
+  let saved = await read()
+  if (saved?.state.cluster === undefined || saved.member === undefined) {
+    await Promise.allSettled([Promise.try(() => sequencer.readBarrier?.(ADMIN_GROUP))])
+    saved = await read()
+  }
+  if (saved?.state.cluster === undefined) throw noClusterError()
+  return ownerOf(saved)
+}
+
+function noClusterError(): ServerError {
+  return new ServerError('AXONIQ-7000', 'This node is not in a cluster, so it has nothing to back up')
 }
 
 function ownerOf({ state, member }: BackedUpMetadata): string {
@@ -90,22 +120,26 @@ async function writeCheckpoint({ checkpointer }: EventStore, indexes: ReadIndexe
 /** Pins the newest checkpoint. `mayImprove` is true if a retry may help: a context was still opening, or the checkpoint was too old. */
 function pinNewest(
   eventStore: EventStore,
-  indexes: ReadIndexes
+  indexes: ReadIndexes,
+  findEarlier: FindEarlierKeys
 ): { state: PinnedNodeState; mayImprove: boolean } {
   const admin = eventStore.checkpointer.newest(ADMIN_GROUP)
   const saved = admin && new BackedUpMetadata(admin)
-  if (admin === undefined || saved?.state.cluster === undefined)
-    throw new ServerError('AXONIQ-7000', 'This node is not in a cluster, so it has nothing to back up')
+  if (admin === undefined || saved?.state.cluster === undefined) throw noClusterError()
   const stored = new Map(saved.storedContexts.map(context => [context.group, context]))
   const gaps: BackupGap[] = saved.state.contexts
     .filter(({ group }) => !stored.has(group))
     .map(({ name }) => ({ context: name, cause: 'notStored' }))
   const { corruptContexts } = eventStore
   let mayImprove = false
-  const pinned = eventStore.pin([...stored.values()], ({ name }, detail) => {
-    gaps.push({ context: name, cause: 'unavailable', detail })
-    mayImprove ||= !corruptContexts.has(name)
-  })
+  const pinned = eventStore.pin(
+    [...stored.values()],
+    ({ name }, detail) => {
+      gaps.push({ context: name, cause: 'unavailable', detail })
+      mayImprove ||= !corruptContexts.has(name)
+    },
+    findEarlier
+  )
   for (const { group, position } of [{ group: ADMIN_GROUP, ...admin }, ...pinned.contexts]) {
     const index = indexes.get(group)
     if (index !== undefined && position.index >= index) continue

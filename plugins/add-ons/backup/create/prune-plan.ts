@@ -9,9 +9,10 @@ import type { RetainedBackup } from '../backup-status.js'
 import type { ContextManifest, SegmentFile } from '../manifest.js'
 import type { Backup } from '../repository/backup-repository.js'
 import { withoutContexts } from './reduce.js'
+import type { RetentionPolicy } from './retention-policy.js'
 
 export interface ContextInBackup {
-  readonly directory: string
+  readonly backup: Backup
   readonly context: ContextManifest
 }
 
@@ -22,11 +23,9 @@ export interface PruneChecks {
   haveSameHistory(a: ContextInBackup, b: ContextInBackup): Promise<boolean>
 }
 
-export interface PrunePolicy {
-  /** Number of most recent backups that are always retained, including the new backup. */
-  readonly keep: number
-  /** Whether a backup may be removed even if it holds the last copy of events that retention has deleted. */
-  readonly pruneExpired?: boolean | undefined
+export interface PruneOrder extends Pick<RetentionPolicy, 'pruneExpired'> {
+  /** The directories of the backups that the policy does not retain. */
+  readonly candidates: ReadonlySet<string>
 }
 
 export interface PrunePlan {
@@ -34,27 +33,31 @@ export interface PrunePlan {
   readonly remove: readonly Backup[]
   /** The other backups, newest first. One that is to be reduced has its new manifest. */
   readonly remaining: readonly Backup[]
-  /** The remaining backups beyond `keep`. */
+  /** The remaining candidates. */
   readonly retained: readonly RetainedBackup[]
 }
 
 /**
- * Decides what happens to the backups beyond `keep`. Each loses the contexts whose content is intact in the remaining backups, and is
+ * Decides what happens to the candidates. Each loses the contexts whose content is intact in the remaining backups, and is
  * removed if none is left. `backups` is ordered newest first, starting with the new backup. Candidates are evaluated oldest first, so among
  * equivalent copies of a context, the newest is retained.
  */
 export async function planPruning(
   backups: readonly Backup[],
-  policy: PrunePolicy,
+  policy: PruneOrder,
   checks: PruneChecks
 ): Promise<PrunePlan> {
   const remove: Backup[] = []
   const retained: RetainedBackup[] = []
   const remaining = [...backups]
-  for (let i = backups.length - 1; i >= policy.keep; i--) {
+  for (let i = backups.length - 1; i > 0; i--) {
     const candidate = backups[i]!
-    const newer = backups.slice(0, i)
-    const { reasons, redundant } = await evaluate(candidate, newer, remaining.slice(i + 1), policy, checks)
+    if (!policy.candidates.has(candidate.directory)) continue
+    const mayVouch = (other: Backup) => canVouch(other, candidate, backups[0]!)
+    const newer = backups.slice(0, i).filter(mayVouch)
+    // Other nodes may prune a predecessor's backups at the same time. If each relies only on newer ones, they cannot all go.
+    const older = remaining.slice(i + 1).filter(other => mayVouch(other) && haveSameOwner(other, backups[0]!))
+    const { reasons, redundant } = await evaluate(candidate, newer, older, policy, checks)
     if (reasons.length === 0) {
       remove.push(...remaining.splice(i, 1))
       continue
@@ -68,12 +71,22 @@ export async function planPruning(
   return { remove, remaining, retained }
 }
 
+/** A node's own backups do not depend on a predecessor's, and sealed ones do not depend on what anyone could have written. */
+function canVouch(witness: Backup, candidate: Backup, created: Backup): boolean {
+  if (candidate.manifest.dataKeys !== undefined && witness.manifest.dataKeys === undefined) return false
+  return haveSameOwner(witness, created) || !haveSameOwner(candidate, created)
+}
+
+function haveSameOwner(a: Backup, b: Backup): boolean {
+  return a.manifest.owner === b.manifest.owner
+}
+
 /** Returns the reasons to retain a backup, and the contexts that none of these reasons needs. */
 async function evaluate(
   candidate: Backup,
   newer: readonly Backup[],
   older: readonly Backup[],
-  policy: PrunePolicy,
+  policy: PruneOrder,
   checks: PruneChecks
 ): Promise<{ reasons: string[]; redundant: ContextManifest[] }> {
   const reasons: string[] = []
@@ -145,9 +158,10 @@ async function uniqueContent(
     const rest = subtractRanges(uncovered, [tokensOf(witness)])
     const addsState: boolean = !hasState && witness.context.position.index >= position.index
     if (!addsState && countOf(rest) === countOf(uncovered)) continue
-    if (!(await checks.isIntact(witness))) caveat ||= ` (the context is corrupt in ${witness.directory})`
+    if (!(await checks.isIntact(witness)))
+      caveat ||= ` (the context is corrupt in ${witness.backup.directory})`
     else if (!(await checks.haveSameHistory(replica, witness)))
-      caveat ||= ` (${witness.directory} has a different history)`
+      caveat ||= ` (${witness.backup.directory} has a different history)`
     else {
       uncovered = rest
       hasState ||= addsState
@@ -192,13 +206,13 @@ function namesOf(contexts: readonly ContextManifest[]): string[] {
   return contexts.map(({ name }) => name)
 }
 
-function replicasOf({ directory, manifest }: Backup): ContextInBackup[] {
-  return manifest.contexts.map(context => ({ directory, context }))
+function replicasOf(backup: Backup): ContextInBackup[] {
+  return backup.manifest.contexts.map(context => ({ backup, context }))
 }
 
-function replicaOf({ directory, manifest }: Backup, group: number): ContextInBackup | undefined {
-  const context = manifest.contexts.find(other => other.group === group)
-  return context && { directory, context }
+function replicaOf(backup: Backup, group: number): ContextInBackup | undefined {
+  const context = backup.manifest.contexts.find(other => other.group === group)
+  return context && { backup, context }
 }
 
 /** Returns the token ranges that a group loses if `backups` are pruned to `remaining`: those with no intact copy left. Sorted ascending. */
@@ -209,8 +223,8 @@ export async function tokenRangesLostByPruning(
   checks: Pick<PruneChecks, 'isIntact'>
 ): Promise<TokenRange[]> {
   const replicasIn = (list: readonly Backup[]) => list.flatMap(backup => replicaOf(backup, group) ?? [])
-  const left = new Set(replicasIn(remaining).map(({ directory }) => directory))
-  const removed = replicasIn(backups).filter(({ directory }) => !left.has(directory))
+  const left = new Set(replicasIn(remaining).map(({ backup }) => backup.directory))
+  const removed = replicasIn(backups).filter(({ backup }) => !left.has(backup.directory))
   let lost = mergeRanges(removed.map(tokensOf)).filter(([from, to]) => from < to)
   for (const witness of replicasIn(remaining)) {
     const rest = subtractRanges(lost, [tokensOf(witness)])

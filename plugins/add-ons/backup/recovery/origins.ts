@@ -10,12 +10,11 @@ import {
 import { reasonOf } from '../../../../src/kernel/index.js'
 import { readRecords, type SegmentSummary, segmentFileName } from '../../../../src/storage/index.js'
 import { BackupFileRestorer, corruptBackupError, type RestoreTarget } from '../backup-file-restorer.js'
-import { type ThrottleHook, throttleChunks, writeFile } from '../files.js'
-import { fileProblem } from '../repository/backup-repository.js'
+import { fileProblem, type ThrottleHook, throttleChunks, writeFile } from '../files.js'
 import { type BackupStorage, repositoryOf } from '../repository/locations.js'
-import { openBackup, readBackupFile } from '../verify.js'
+import { openBackup, requireTrust } from '../verify.js'
 
-export interface OriginDeps extends BackupStorage {
+export interface OriginDeps extends Omit<BackupStorage, 'clock'> {
   readonly eventStore: EventStore
   readonly target: RestoreTarget
   /** An existing directory, which holds one segment at a time. */
@@ -44,7 +43,8 @@ export async function openBackupOrigin(
   name: string
 ): Promise<BackupOrigin> {
   const { fs, target, pause, signal } = deps
-  const backup = await openBackup(repositoryOf(deps, directory, signal), directory)
+  const backup = await openBackup(repositoryOf({ ...deps, isUnbounded: true }, directory, signal), directory)
+  requireTrust(backup, deps.keyring)
   const { manifest } = backup
   const saved = manifest.contexts.find(context => context.name === name)
   if (saved === undefined)
@@ -56,12 +56,14 @@ export async function openBackupOrigin(
   return {
     ...saved,
     ...eventsOf(deps, saved, async (file, scratchPath) => {
-      await writeFile(fs, scratchPath, throttleChunks(readBackupFile(backup, file), pause)).catch(error => {
-        throw corruptBackupError(directory, `${file.path} ${fileProblem(error)}`)
-      })
+      await writeFile(fs, scratchPath, throttleChunks(backup.repository.read(backup, file), pause)).catch(
+        error => {
+          throw corruptBackupError(directory, `${file.path} ${fileProblem(error)}`)
+        }
+      )
       return scratchPath
     }),
-    keys: () => files.keys(saved),
+    keys: () => files.mergedKeys(saved, { fs, pause, pathPrefix: join(deps.scratch, 'changes') }),
     dcb: contexts.some(({ group, dcb }) => group === saved.group && dcb),
     takenAtMs: manifest.takenAtMs,
     cluster
@@ -99,7 +101,7 @@ export async function openLiveOrigin(deps: OriginDeps, name: string): Promise<Li
       return scratchPath
     }),
     async *keys() {
-      for await (const { items } of pinned.keys(pause)) yield items
+      for await (const { items } of pinned.keys.chunks(pause)) yield items
     },
     dcb: store.options.dcb === true,
     store,

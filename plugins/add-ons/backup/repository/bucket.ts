@@ -9,8 +9,14 @@ const ENTRIES_MAX = 2_000_000
 export class Bucket {
   constructor(
     private readonly store: ObjectStore,
-    private readonly signal: AbortSignal
+    readonly signal: AbortSignal,
+    private readonly beforeCall = () => {}
   ) {}
+
+  /** Returns a view whose calls are also cancelled by `signal`. `beforeCall` may abort it. */
+  guarded(signal: AbortSignal, beforeCall: () => void): Bucket {
+    return new Bucket(this.store, AbortSignal.any([this.signal, signal]), beforeCall)
+  }
 
   async get(url: string, bytesMax: number): Promise<Buffer | undefined> {
     const content = await this.#call('read', url, () => this.store.get(url, bytesMax, this.signal))
@@ -36,8 +42,17 @@ export class Bucket {
     })
   }
 
+  /** Returns whether a directory has no entry. Some servers go on listing one whose objects have all been deleted. */
+  isEmpty(directory: string): Promise<boolean> {
+    return this.#call('list', directory, async () => {
+      for await (const _ of this.store.list(`${directory}/`, this.signal)) return false
+      return true
+    })
+  }
+
   async #call<T>(verb: string, url: string, request: () => Promise<T>): Promise<T> {
     try {
+      this.beforeCall()
       this.signal.throwIfAborted()
       return await request()
     } catch (error) {

@@ -3,6 +3,7 @@ import { dirname, join } from 'node:path'
 import { type FileSystem, StorageCorruptionError, withFile } from '../../../../src/storage/index.js'
 import {
   drain,
+  fileProblem,
   hasSymbolicLink,
   readChunks,
   removeTree,
@@ -23,16 +24,22 @@ import {
 import { verifyNewBackup } from '../verify.js'
 import {
   type BackupDraft,
+  type BackupRef,
   type BackupRepository,
   type DraftOptions,
-  type EarlierFile,
-  fileProblem,
+  isDue,
+  LostDataError,
   type NewFile
 } from './backup-repository.js'
+
+/** Reading a disk costs no money, so only frequent scheduled backups take turns in verifying the files. */
+const VERIFY_INTERVAL_MS_MAX = 12 * 3_600_000
 
 /** A backup that is being written to a directory, which has the `incomplete` marker. */
 export class DirectoryDraft implements BackupDraft {
   readonly #subdirectories = new Set<string>()
+  /** The paths of the files that were linked without being read. */
+  readonly #unread = new Set<string>()
 
   constructor(
     private readonly fs: FileSystem,
@@ -40,13 +47,25 @@ export class DirectoryDraft implements BackupDraft {
     private readonly options: DraftOptions
   ) {}
 
-  /** Creates a hard link. The file is verified first, because corruption would otherwise spread to all later backups. */
-  async share({ directory, file }: EarlierFile): Promise<boolean> {
+  canShare(): boolean {
+    return true
+  }
+
+  /** Creates a hard link. The file is verified first if it is its turn, because corruption would otherwise spread to all later backups. */
+  async share(earlier: BackupRef, file: BackupFile): Promise<boolean> {
     const { fs, repository } = this
-    const { owner, pause, progress } = this.options
-    const problem = await drain(repository.read(directory, owner, file), pause).catch(fileProblem)
-    const source = join(directory, file.path)
-    if (problem !== undefined || fs.link === undefined || (await hasSymbolicLink(fs, source))) return false
+    const { takenAtMs, verifyIntervalMs, isScheduled, pause } = this.options
+    const source = join(earlier.directory, file.path)
+    const intervalMs = isScheduled ? Math.min(verifyIntervalMs, VERIFY_INTERVAL_MS_MAX) : 0
+    if (fs.link === undefined || (await hasSymbolicLink(fs, source))) return false
+    const needsCheck =
+      isDue(file.sha256, earlier.manifest.takenAtMs, takenAtMs, intervalMs) ||
+      (await fs.isRegularFile?.(source)) === false ||
+      (await sizeOf(fs, source).catch(() => -1)) !== file.bytes
+    const problem = needsCheck
+      ? await drain(repository.read(earlier, file), pause).catch(fileProblem)
+      : undefined
+    if (problem !== undefined) return false
     const target = await this.#prepare(file.path)
     try {
       await fs.link(source, target)
@@ -54,7 +73,7 @@ export class DirectoryDraft implements BackupDraft {
       // The file system has no hard links, or an interrupted run already wrote the file.
       return false
     }
-    progress.reusedBytes += file.bytes
+    if (!needsCheck) this.#unread.add(file.path)
     return true
   }
 
@@ -70,7 +89,6 @@ export class DirectoryDraft implements BackupDraft {
     }
     await withFile(fs, target, 'write', file => file.sync())
     const sha256 = await sha256OfChunks(throttleChunks(readChunks(fs, target, bytes), this.options.pause))
-    this.options.progress.reusedBytes += bytes
     return { path, bytes, sha256 }
   }
 
@@ -86,6 +104,7 @@ export class DirectoryDraft implements BackupDraft {
         `Not enough disk space for ${directory}: ${free} bytes are free, the next file needs ${bytes}, and ${freeBytesMin} must stay free. Free up some space`
       )
     const target = await this.#prepare(path)
+    this.#unread.delete(path)
     const hash = createHash('sha256')
     await writeFile(fs, target, chunks, hash)
     progress.writtenBytes += bytes
@@ -93,9 +112,9 @@ export class DirectoryDraft implements BackupDraft {
     return { path, bytes, sha256: hash.digest('hex') }
   }
 
-  async commit(manifest: Manifest): Promise<void> {
+  async commit(manifest: Manifest): Promise<Manifest> {
     const { fs } = this
-    const { directory, isVerified, pause } = this.options
+    const { directory, isScheduled, pause } = this.options
     const subdirectories = contextDirectoriesOf(manifest).map(name => `${CONTEXTS_DIRECTORY}/${name}`)
     const expected = new Set([
       ...subdirectories,
@@ -103,11 +122,15 @@ export class DirectoryDraft implements BackupDraft {
     ])
     for (const subdirectory of [...subdirectories, CONTEXTS_DIRECTORY])
       await this.#keepOnly(subdirectory, expected)
+    const [lost] = expected
+    if (lost !== undefined) throw new LostDataError(`${join(directory, lost)} disappeared during the backup`)
     await writeManifest(fs, directory, manifest)
     await fs.syncDirectory(directory)
-    if (isVerified) await verifyNewBackup(this.repository, directory, pause)
+    if (isScheduled)
+      await verifyNewBackup(this.repository, directory, pause, ({ path }) => !this.#unread.has(path))
     await fs.remove(join(directory, INCOMPLETE_FILE))
     await fs.syncDirectory(directory)
+    return manifest
   }
 
   /** Creates the parent of a file, and returns the file's absolute path. */
@@ -118,12 +141,12 @@ export class DirectoryDraft implements BackupDraft {
     return target
   }
 
-  /** Removes the leftovers of an interrupted run from a subdirectory, and fsyncs it. */
-  async #keepOnly(subdirectory: string, expected: ReadonlySet<string>): Promise<void> {
+  /** Removes the leftovers of an interrupted run from a subdirectory, and fsyncs it. Takes what it finds out of `expected`. */
+  async #keepOnly(subdirectory: string, expected: Set<string>): Promise<void> {
     const { fs } = this
     const absolute = join(this.options.directory, subdirectory)
     for (const name of await fs.list(absolute))
-      if (!expected.has(`${subdirectory}/${name}`)) await removeTree(fs, join(absolute, name))
+      if (!expected.delete(`${subdirectory}/${name}`)) await removeTree(fs, join(absolute, name))
     await fs.syncDirectory(absolute)
   }
 }

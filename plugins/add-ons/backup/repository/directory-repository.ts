@@ -3,7 +3,9 @@ import { join, resolve } from 'node:path'
 import { reasonOf } from '../../../../src/kernel/index.js'
 import { type FileSystem, readFile } from '../../../../src/storage/index.js'
 import {
+  BackupFileError,
   concat,
+  fileProblem,
   hasSymbolicLink,
   readChunks,
   removeSymbolicLinks,
@@ -12,27 +14,32 @@ import {
   sizeOf,
   TEMPORARY_SUFFIX
 } from '../files.js'
+import { type BackupHeader, headerOf } from '../header.js'
 import {
   type BackupFile,
+  CHECKSUM_LINE_BYTES,
   CONTEXTS_DIRECTORY,
   encodeManifest,
+  hasManifest,
   INCOMPLETE_FILE,
+  MANIFEST_BYTES_MAX,
   MANIFEST_FILES,
-  type Manifest
+  type Manifest,
+  parseManifestFile
 } from '../manifest.js'
-import {
-  type BackupDraft,
-  BackupFileError,
-  type BackupRepository,
-  type DraftOptions
-} from './backup-repository.js'
+import { openBackup } from '../verify.js'
+import { BackupCache } from './backup-cache.js'
+import type { BackupDraft, BackupRef, BackupRepository, DraftOptions } from './backup-repository.js'
 import { DirectoryDraft } from './directory-draft.js'
 
 /** Stores each backup as a self-contained directory (ADR 15). */
 export class DirectoryRepository implements BackupRepository {
   readonly isRemote = false
 
-  constructor(private readonly fs: FileSystem) {}
+  constructor(
+    private readonly fs: FileSystem,
+    private readonly cache = new BackupCache()
+  ) {}
 
   list(directory: string): Promise<string[]> {
     return this.fs.list(directory)
@@ -57,11 +64,26 @@ export class DirectoryRepository implements BackupRepository {
     return readFile(this.fs, join(directory, INCOMPLETE_FILE)).then(String, () => '')
   }
 
-  readManifest(directory: string, name: string, bytesMax: number): Promise<Buffer> {
+  async header(directory: string): Promise<BackupHeader | undefined> {
+    const names = await this.list(directory)
+    if (!hasManifest(names) || names.includes(INCOMPLETE_FILE)) return undefined
+    const checksum = await this.readManifest(directory, MANIFEST_FILES[0], CHECKSUM_LINE_BYTES).catch(
+      fileProblem
+    )
+    return this.cache.headerFor(String(checksum), async () =>
+      headerOf((await openBackup(this, directory)).manifest)
+    )
+  }
+
+  readManifest(directory: string, name: string, bytesMax = MANIFEST_BYTES_MAX + 1): Promise<Buffer> {
     return concat(this.#readFile(directory, name, size => Math.min(size, bytesMax)))
   }
 
-  async *read(directory: string, _owner: string, file: BackupFile): AsyncGenerator<Buffer> {
+  async parseManifest(_directory: string, content: Buffer): Promise<unknown> {
+    return parseManifestFile(content)
+  }
+
+  async *read({ directory }: BackupRef, file: BackupFile): AsyncGenerator<Buffer> {
     const hash = createHash('sha256')
     const requireSize = (size: number) => {
       if (size !== file.bytes) throw new BackupFileError(`has ${size} bytes instead of ${file.bytes}`)

@@ -1,15 +1,18 @@
 import { join } from 'node:path'
+import { systemClock } from '../../../../src/kernel/index.js'
 import type { FileSystem, ObjectStore } from '../../../../src/storage/index.js'
 import { BadRequest } from '../../../../src/wire/index.js'
 import { INCOMPLETE_FILE, MANIFEST_FILES } from '../manifest.js'
+import { BackupCache } from './backup-cache.js'
 import type { BackupRepository } from './backup-repository.js'
 import { BLOCKS_DIRECTORY } from './block-pool.js'
 import { Bucket } from './bucket.js'
-import { BucketRepository } from './bucket-repository.js'
+import { type BucketOptions, BucketRepository } from './bucket-repository.js'
 import { DirectoryRepository } from './directory-repository.js'
+import { NO_KEYS } from './sealing.js'
 
 /** Everything that can store backups. */
-export interface BackupStorage {
+export interface BackupStorage extends Partial<BucketOptions> {
   readonly fs: FileSystem
   readonly objectStores?: readonly ObjectStore[]
 }
@@ -34,17 +37,19 @@ export function parseBucketUrl(url: string, source = 'The URL'): string {
 
 /** Returns the repository for a path or a valid URL. `signal` cancels its requests. Throws a BadRequest if no plugin handles the scheme. */
 export function repositoryOf(
-  { fs, objectStores = [] }: BackupStorage,
+  storage: BackupStorage,
   location: string,
   signal: AbortSignal = new AbortController().signal
 ): BackupRepository {
-  if (!isUrl(location)) return new DirectoryRepository(fs)
+  const { fs, objectStores = [], keyring = NO_KEYS, cache = new BackupCache(), clock = systemClock } = storage
+  const { trustsCache = false, isUnbounded = false } = storage
+  if (!isUrl(location)) return new DirectoryRepository(fs, cache)
   const store = objectStores.find(({ scheme }) => location.startsWith(`${scheme}:`))
   if (store === undefined)
     throw new BadRequest(
       `No plugin can store backups in ${location}. Check the scheme, which is s3 for all S3-compatible services, and that myelin.plugins has the add-on s3`
     )
-  return new BucketRepository(new Bucket(store, signal))
+  return new BucketRepository(new Bucket(store, signal), { keyring, cache, clock, trustsCache, isUnbounded })
 }
 
 /** Like `path.join`, but also for a URL. */

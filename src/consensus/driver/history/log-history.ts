@@ -56,6 +56,18 @@ export function haveSameTermStarts(a: GroupPosition, b: GroupPosition): boolean 
   return earlier.terms?.at(-1)?.every((value, i) => value === other?.[i]) ?? false
 }
 
+/** Returns whether the term starts show that two positions are in different histories. Returns false if they cannot be compared. */
+export function haveForked(a: GroupPosition, b: GroupPosition): boolean {
+  const [earlier, later] = a.index <= b.index ? [a, b] : [b, a]
+  const [ours, theirs] = [earlier.terms?.at(-1), findTermStart(later.terms ?? [], earlier.index)]
+  if (ours === undefined || theirs === undefined) return false
+  // The oldest listed term may have begun before its first known entry.
+  return (
+    ours[0] !== theirs[0] ||
+    (ours[1] === theirs[1] && ours.some((value, i) => value !== (theirs[i] ?? value)))
+  )
+}
+
 /**
  * Identifies the contents of a replica's log. It holds a CRC-32 chain with one digest per retained entry, and the start of each
  * term. Raft identifies an entry by its index and term, but a disk rollback can reuse that pair (docs/adr/0027-history-identity.md).

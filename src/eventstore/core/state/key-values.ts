@@ -3,7 +3,12 @@ import { BUCKET_BYTES, decodeSortable, initialKeySpace } from './keys.js'
 
 // The form in which a context's keys leave the state store: in a state transfer, a backup or a detached replica.
 
+/** A key with its new value, which is undefined if the key is deleted. */
+export type KeyChangeItem = readonly [key: Buffer, value: Buffer | undefined]
+
 const ITEM_HEADER_BYTES = 8
+/** Takes the place of the value's length in an item that deletes its key. */
+const DELETED = 0xffff_ffff
 const KEY_SPACE_BYTES = BUCKET_BYTES - 1
 /** In a larger batch, each key costs RocksDB more time and memory. */
 const IMPORT_BATCH_KEYS = 1000
@@ -61,15 +66,52 @@ export function* decodeKeyValues(items: Buffer): Iterable<readonly [key: Buffer,
   }
 }
 
-/** Durably adds keys, encoded with `encodeKeyValue`, to the state of a context that has never been opened. */
+/** Like `encodeKeyValue`, but without a value, the item deletes its key. */
+export function encodeKeyChange(key: Buffer, value: Buffer | undefined): Buffer {
+  const item = encodeKeyValue(key, value ?? key.subarray(0, 0))
+  if (value === undefined) item.writeUInt32BE(DELETED, 4)
+  return item
+}
+
+/** Like `decodeKeyValues`, for the results of `encodeKeyChange`. */
+export function* decodeKeyChanges(items: Buffer): Iterable<KeyChangeItem> {
+  for (let offset = 0; offset < items.length;) {
+    const keyEnd = offset + ITEM_HEADER_BYTES + items.readUInt32BE(offset)
+    const end = itemEnd(items, offset)
+    if (end > items.length) throw new RangeError('A key-value pair extends beyond the end of its buffer')
+    const isDeleted = items.readUInt32BE(offset + 4) === DELETED
+    yield [
+      items.subarray(offset + ITEM_HEADER_BYTES, keyEnd),
+      isDeleted ? undefined : items.subarray(keyEnd, end)
+    ]
+    offset = end
+  }
+}
+
+/** Returns the length of the whole items at the start of `bytes`. */
+export function wholeItemsLength(bytes: Buffer): number {
+  let offset = 0
+  while (offset + ITEM_HEADER_BYTES <= bytes.length && itemEnd(bytes, offset) <= bytes.length)
+    offset = itemEnd(bytes, offset)
+  return offset
+}
+
+function itemEnd(items: Buffer, offset: number): number {
+  const valueBytes = items.readUInt32BE(offset + 4)
+  return offset + ITEM_HEADER_BYTES + items.readUInt32BE(offset) + (valueBytes === DELETED ? 0 : valueBytes)
+}
+
+/** Applies items from `encodeKeyChange` to the state of a context that has never been opened. The next synced batch makes them durable. */
 export async function importKeys(store: KeyValueStore, contextId: number, items: Buffer): Promise<void> {
+  const keySpace = initialKeySpace(contextId)
   let batch = store.batch()
-  for (const [key, value] of decodeKeyValues(items)) {
+  for (const [key, value] of decodeKeyChanges(items)) {
     if (batch.length === IMPORT_BATCH_KEYS) {
       await batch.write({ sync: false })
       batch = store.batch()
     }
-    batch.put(toAbsoluteKey(key, initialKeySpace(contextId)), value)
+    if (value === undefined) batch.delete(toAbsoluteKey(key, keySpace))
+    else batch.put(toAbsoluteKey(key, keySpace), value)
   }
-  await batch.write({ sync: true })
+  await batch.write({ sync: false })
 }

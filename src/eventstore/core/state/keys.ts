@@ -19,6 +19,10 @@ export const KeyKind = {
   extent: 0x51,
   /** Suffix: first token of a sealed segment. Value: the expected content of its file. Node-local, so it is neither sent nor backed up. */
   manifest: 0x49,
+  /** Suffix: key set and offset. Value: a piece of the change log. Node-local. */
+  changeLog: 0x4b,
+  /** Suffix: key set. Value: the bounds and the marks of the change log, as JSON. Node-local. */
+  changeLogHead: 0x47,
   /** No bucket. Without a suffix, the value is the scrub progress. With the suffix 1, it is the list of repair directories. */
   scrub: 0x4a,
   checkpoint: 0x43,

@@ -75,12 +75,13 @@ export async function listKeys(store: KeyValueStore, range: KeyRange): Promise<B
 /** Deletes whole key spaces from the state store. One purge runs at a time, and waiting requests are batched into the next purge. */
 export class KeySpacePurger {
   readonly #mutex = new Mutex()
-  readonly purge = batched<number>(this.#mutex, keySpaces =>
-    purgeKeySpaces(this.store, this.keyKinds, keySpaces)
-  )
+  readonly purge = batched<number>(this.#mutex, async keySpaces => {
+    for (const keySpace of keySpaces) await this.changeLog.clear(keySpace)
+    await purgeKeySpaces(this.changeLog.store, this.keyKinds, keySpaces)
+  })
 
   constructor(
-    private readonly store: KeyValueStore,
+    private readonly changeLog: { readonly store: KeyValueStore; clear(keySpace: number): Promise<void> },
     private readonly keyKinds: readonly number[]
   ) {}
 

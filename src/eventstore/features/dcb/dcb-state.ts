@@ -10,7 +10,7 @@ import type {
 import { GrpcStatus, ServerError } from '../../../wire/index.js'
 import { scanFramesInSlices } from '../../core/append/transaction-scan.js'
 import type { EntryHeader } from '../../core/entry.js'
-import type { FeatureState, StateServices, Transaction } from '../../core/feature.js'
+import type { FeatureState, IndexFile, StateServices, Transaction } from '../../core/feature.js'
 import { APPEND_SLICE_COST, appendSlicer, TimeSlicer, WorkCost } from '../../core/pacing/time-slicer.js'
 import type { ContextCheckpoint } from '../../core/state-schema.js'
 import {
@@ -277,6 +277,10 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
 
   contextConverted(): Promise<void> {
     return this.indexes.open()
+  }
+
+  indexFiles(nextToken: number): IndexFile[] {
+    return this.index.filesBefore(nextToken)
   }
 
   verifyFiles(throttle: BeforeReadHook): Promise<void> {

@@ -204,10 +204,13 @@ async function eraseOldContent(
   )
   if (!isQuarantineClear) return false
   // The state store retains deleted and overwritten values until it compacts their keys.
-  for (const kind of options.schema.eventKeyKinds) {
-    for (const space of [keySpace, alternateKeySpace(keySpace)]) {
+  const { changeLog, schema, store } = options
+  for (const space of [keySpace, alternateKeySpace(keySpace)]) {
+    await changeLog.clear(space, ['erasable'])
+    const ranges = schema.eventKeyKinds.map(kind => bucketRange(kind, space))
+    for (const range of [...ranges, changeLog.rangeOf({ keySpace: space, set: 'erasable' })]) {
       waiter.throwIfStopped()
-      await options.store.compact(bucketRange(kind, space))
+      await store.compact(range)
     }
   }
   return true

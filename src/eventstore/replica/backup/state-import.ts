@@ -5,7 +5,7 @@ import {
   type SegmentSummary
 } from '../../../storage/index.js'
 import { encodeCheckpoints, type GroupCheckpoint } from '../../core/checkpointer.js'
-import { decodeKeyValues, importKeys } from '../../core/state/key-values.js'
+import { decodeKeyChanges, decodeKeyValues, importKeys } from '../../core/state/key-values.js'
 import { BUCKET_BYTES, initialKeySpace, KeyKind } from '../../core/state/keys.js'
 import { SegmentManifest } from '../../core/state/segment-manifest.js'
 
@@ -24,7 +24,7 @@ export class StateImport {
       )
   }
 
-  /** Durably adds the `items` of a `KeyValueChunk` to a context. */
+  /** Applies the `items` of a `KeyChunk` to a context. */
   addKeys(contextId: number, items: Buffer): Promise<void> {
     return importKeys(this.store, contextId, items)
   }
@@ -42,14 +42,22 @@ export class StateImport {
   }
 }
 
-/** Returns why `items` are not the sorted, encoded keys of a context, or undefined if they are. The values are not examined. */
-export function findInvalidKeys(items: Buffer, keyKinds: readonly number[]): string | undefined {
+/**
+ * Returns why `items` are not the encoded keys of a context, or undefined if they are. A dump must be sorted, and deletes nothing. The values
+ * are not examined.
+ */
+export function findInvalidKeys(
+  items: Buffer,
+  keyKinds: readonly number[],
+  isDump: boolean
+): string | undefined {
   let previous: Buffer | undefined
   try {
-    for (const [key] of decodeKeyValues(items)) {
+    for (const [key] of isDump ? decodeKeyValues(items) : decodeKeyChanges(items)) {
       if (!keyKinds.includes(key[0]!) || key.length + BUCKET_BYTES - 1 > KEY_BYTES_MAX)
         return 'has a key that no context can have'
-      if (previous !== undefined && previous.compare(key) >= 0) return 'has keys that are out of order'
+      if (isDump && previous !== undefined && previous.compare(key) >= 0)
+        return 'has keys that are out of order'
       previous = key
     }
   } catch (error) {

@@ -164,7 +164,7 @@ export class ReplicaEraser {
 
   async #compact(contextId: number): Promise<void> {
     const keySpace = initialKeySpace(contextId)
-    for (const kind of this.options.schema.keyKinds)
+    for (const kind of [...this.options.schema.keyKinds, KeyKind.changeLog])
       for (const space of [keySpace, alternateKeySpace(keySpace)])
         await this.options.store.compact(bucketRange(kind, space))
   }

@@ -124,7 +124,18 @@ export class ContextTransfer implements StateTransfer {
         })
       })
     )
-    return { group, position: newest.position, checkpoint, keySpace, segments, hold: () => retention.hold() }
+    return {
+      group,
+      position: newest.position,
+      checkpoint,
+      keySpace,
+      featureVersion: state.featureVersion,
+      segments,
+      indexFiles: state
+        .indexFiles(checkpoint.segments.nextToken)
+        .map(file => ({ ...file, path: join(directory, file.name) })),
+      hold: () => retention.hold()
+    }
   }
 
   isSmall(manifest?: Buffer): boolean {

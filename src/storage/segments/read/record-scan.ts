@@ -13,6 +13,8 @@ export interface ScanSource {
   readonly firstToken: number
   /** File offset of that record. Default: 0. */
   readonly position?: number
+  /** The `recordsCrc` of the records before that one, if the result is to include them. */
+  readonly recordsCrc?: number
   /** File offset at which the records end. */
   readonly length: number
   /** Fills `target` completely, or throws. */
@@ -72,6 +74,7 @@ class RecordScan implements ScanResult {
     this.nextToken = source.firstToken
     this.#position = source.position ?? 0
     this.#chunks = new ChunkReader(source)
+    if (source.recordsCrc !== undefined) this.#chain.resume(source.recordsCrc)
   }
 
   get recordsCrc(): number {

@@ -1,11 +1,8 @@
-import { basename } from 'node:path'
 import t from 'tap'
-import { BackupCatalog } from '../../../../plugins/add-ons/backup/backup-catalog.js'
 import { verifyCommand } from '../../../../plugins/add-ons/backup/commands/verify-command.js'
 import { writeFile } from '../../../../plugins/add-ons/backup/files.js'
 import { backupHealth } from '../../../../plugins/add-ons/backup/health.js'
 import { openLatest } from '../../../../plugins/add-ons/backup/latest.js'
-import { blocksOfBackup } from '../../../../plugins/add-ons/backup/repository/block-pool.js'
 import { repositoryOf } from '../../../../plugins/add-ons/backup/repository/locations.js'
 import { restoreIntoCluster } from '../../../../plugins/add-ons/backup/restore-into-cluster.js'
 import { openBackup } from '../../../../plugins/add-ons/backup/verify.js'
@@ -15,47 +12,8 @@ import { MemoryDisk } from '../../../cluster/memory/memory-node.js'
 import { createNodes } from '../../../cluster/memory/memory-nodes.js'
 import { CONTEXT, eventually, TieredNodes } from '../../../cluster/retention/tiered-nodes.js'
 import { streamOf } from '../../../eventstore/transfer-fixture.js'
-import { BackupVolume, passBackupTime, VERIFY_INTERVAL_MS } from './memory-backups.js'
-import { MemoryObjectStore } from './memory-object-store.js'
-
-const PREFIX = 'memory://bucket/prefix'
-
-class TestBucket extends MemoryObjectStore {
-  readonly volume = new BackupVolume(undefined, [this])
-  readonly catalog = new BackupCatalog({ ...this.volume, location: '/backups', destination: PREFIX })
-
-  get blocks(): string[] {
-    return [...this.objects.keys()].filter(url => url.includes('/_blocks/'))
-  }
-
-  /** Returns the blocks that a method was called for. */
-  touched(method: string): string[] {
-    return this.calls
-      .filter(call => call.startsWith(method) && call.includes('/_blocks/'))
-      .map(call => call.split(' ')[1]!)
-  }
-
-  copy(): TestBucket {
-    return new TestBucket(new Map(this.objects))
-  }
-
-  corrupt(url: string): void {
-    this.objects.set(url, Buffer.alloc(this.objects.get(url)!.length))
-  }
-
-  /** Verifies everything that claims to be a backup. Returns their URLs, newest first, and the blocks that none of them needs. */
-  async audit(): Promise<{ folders: string[]; garbage: string[] }> {
-    const { backups } = await this.catalog.list()
-    const folders = backups.filter(({ state }) => state !== 'incomplete').map(({ folder }) => folder)
-    const used = new Set<string>()
-    for (const folder of folders) {
-      const backup = await openBackup(repositoryOf(this.volume, folder), folder)
-      await verifyCommand(backup)
-      for (const { name } of blocksOfBackup(backup.manifest)) used.add(name)
-    }
-    return { folders, garbage: this.blocks.filter(url => !used.has(basename(url))) }
-  }
-}
+import { passBackupTime, UNSEALED, VERIFY_INTERVAL_MS } from './memory-backups.js'
+import { isBlock, PREFIX, TestBucket } from './test-bucket.js'
 
 t.test('backups in a bucket', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY', b: 'PRIMARY' })
@@ -80,13 +38,16 @@ t.test('backups in a bucket', async t => {
 
   await t.test('transfer no block of an unchanged store, but verify each once per interval', async t => {
     const bucket = template.copy()
-    await create(bucket, 1)
+    const backups = await bucket.volume.backupsOf(node)
+    const again = async () => (await backups.start({ folder: PREFIX, keep: 1 })).done
+    await again()
+    await again()
     bucket.calls = []
-    t.match(await create(bucket, 1), { writtenBytes: 0 })
+    t.match(await again(), { writtenBytes: 0 })
     t.same([...bucket.touched('put'), ...bucket.touched('get')], [])
     for (let i = 0; i < 8; i++) {
       passBackupTime(VERIFY_INTERVAL_MS / 8)
-      await create(bucket, 1)
+      await again()
     }
     t.same(bucket.touched('get').sort(), bucket.blocks.sort())
   })
@@ -136,7 +97,7 @@ t.test('backups in a bucket', async t => {
         await create(resumed, 1)
         if (resumed.touched('put').some(url => bucket.objects.has(url)))
           t.fail(`step ${step}: a block is uploaded twice`)
-        if ((await resumed.audit()).garbage.length > 0 || resumed.objects.size !== resumed.blocks.length + 2)
+        if ((await resumed.audit()).garbage.length > 0 || resumed.objects.size !== resumed.blocks.length + 3)
           t.fail(`step ${step}: the next backup leaves more than itself`)
       }
       t.same([...outcomes], ['2,1', '3,2,1', '3,2'])
@@ -204,10 +165,10 @@ t.test('backups in a bucket', async t => {
 
   await t.test('do not exist if a block has vanished, or fails its verification', async t => {
     const emptied = template.copy()
-    emptied.before = call => /^put .*_blocks/.test(call) && emptied.objects.clear()
+    emptied.before = call => /^put .*=claim$/.test(call) && emptied.objects.clear()
     await t.rejects(create(emptied), /disappeared during the backup/)
     const rotting = new TestBucket()
-    rotting.before = call => /^get .*_blocks/.test(call) && rotting.corrupt(call.slice(4))
+    rotting.before = call => call.startsWith('get') && isBlock(call) && rotting.corrupt(call.slice(4))
     const backups = await rotting.volume.backupsOf(node)
     await t.rejects(backups.createVerified({ folder: PREFIX }), /Verification failed/)
     rotting.before = () => {}
@@ -217,7 +178,7 @@ t.test('backups in a bucket', async t => {
 
   await t.test('are not called corrupt while the bucket is down', async t => {
     const bucket = template.copy()
-    bucket.before = call => call.includes('_blocks') && Promise.reject(new Error('unreachable'))
+    bucket.before = call => isBlock(call) && Promise.reject(new Error('unreachable'))
     await t.rejects(bucket.audit(), /^Cannot read memory:.*: unreachable$/)
     bucket.before = () => Promise.reject(new Error('unreachable'))
     t.match((await bucket.catalog.list()).backups, [{ folder: PREFIX, state: 'unreadable' }])
@@ -266,7 +227,7 @@ t.test('backups in a bucket', async t => {
       await createNodes(t).start('new', await mixed.volume.restore(first, 'new')),
       PREFIX
     )
-    await t.rejects(latest(mixed), /come from different clusters/)
+    await t.rejects(latest(mixed), /different histories.*\n.* \d+ events, current.*\n.* \d+ events, current/)
     await tiered.admin.createContext({ context: 'local', roles: [{ node: 'a', role: 'PRIMARY' }] })
     await create(partial)
     await partial.volume.create(other, PREFIX, { storedOnly: true })
@@ -275,7 +236,7 @@ t.test('backups in a bucket', async t => {
   })
 
   await t.test('keep a deleted context, but not a key that was shredded in another', async t => {
-    const bucket = new TestBucket()
+    const bucket = new TestBucket(undefined, UNSEALED)
     const hasKey = () => [...bucket.objects.values()].some(content => content.includes('the-key-of-ann'))
     const putKey = (value: string, erasedBy?: string) =>
       node.eventStore

@@ -115,7 +115,7 @@ t.test('a backup with an altered manifest', async t => {
       ],
       [/requires a feature version/, m => Object.assign(m.admin.position.membership, { rules: 99 })],
       [/two contexts have the name/, m => m.contexts.push(m.contexts[0])],
-      [/should be contexts\/orders/, m => named(m.contexts).keys.push(named(m.contexts).keys[0])],
+      [/two files have the path/, m => named(m.contexts).keys.push(named(m.contexts).keys[0])],
       [/are not consecutive/, m => named(m.contexts).segments.splice(1, 1)],
       [/do not contain its first event/, m => named(m.contexts).segments.shift()],
       [/do not end at its checkpoint/, m => named(m.contexts).segments.pop()],

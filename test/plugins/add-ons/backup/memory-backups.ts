@@ -8,6 +8,7 @@ import { writeFile } from '../../../../plugins/add-ons/backup/files.js'
 import type { NodeDirectories } from '../../../../plugins/add-ons/backup/node-directories.js'
 import { RecoveryService } from '../../../../plugins/add-ons/backup/recovery/recovery-service.js'
 import { isUrl, repositoryOf } from '../../../../plugins/add-ons/backup/repository/locations.js'
+import { BackupKey, type Keyring } from '../../../../plugins/add-ons/backup/repository/sealing.js'
 import { restoreAsNewCluster } from '../../../../plugins/add-ons/backup/restore.js'
 import { openBackup } from '../../../../plugins/add-ons/backup/verify.js'
 import { silentLogger, systemClock } from '../../../../src/kernel/index.js'
@@ -33,8 +34,20 @@ const DIRECTORIES: NodeDirectories = {
 let nowMs = Date.UTC(2026, 0, 1)
 const clock = { ...systemClock, now: () => ++nowMs }
 
+export const UNSEALED: Keyring = { all: [], allowsUnsealed: true }
+
+/** Returns a keyring whose current key is the first. */
+export function keyringOf(...secrets: string[]): Keyring {
+  const all = secrets.map(secret => new BackupKey(secret))
+  return { current: all[0], all, allowsUnsealed: false }
+}
+
 /** A backup disk, mounted at `/backups` on the nodes that use it. It can fail independently of them. */
 export class BackupVolume {
+  keyring: Keyring = keyringOf('first')
+  /** Makes every backup to a directory verify all files. */
+  verifyIntervalMs = 0
+
   constructor(
     readonly fs = new FaultyFileSystem({ seed: 1 }),
     readonly objectStores: readonly ObjectStore[] = []
@@ -62,7 +75,8 @@ export class BackupVolume {
       directories: DIRECTORIES,
       freeBytesMin: 0,
       objectStores: this.objectStores,
-      verifyIntervalMs: VERIFY_INTERVAL_MS,
+      keyring: this.keyring,
+      verifyIntervalMs: this.verifyIntervalMs,
       timePercent: 100,
       measureUtilization: () => () => 0,
       eventStore: node.eventStore,
@@ -122,6 +136,7 @@ export class BackupVolume {
       administration,
       eventStore,
       objectStores: this.objectStores,
+      keyring: this.keyring,
       location: LOCATION,
       target: { directories: DIRECTORIES, suffix: '.events', usedPaths: [], freeBytesMin },
       timePercent: 100,

@@ -114,7 +114,7 @@ t.test('backups of one node', async t => {
     const { output } = await runMyelin(['backup', 'list', '-S', server.url], at())
     t.match(
       output,
-      /^Directory +Taken +Node +State +Size +Contexts\n\S+b\/1 +\S+Z +\S+ +current +1\.\d MB +2\n$/
+      /^Directory +Taken +Node +State +Size +Contexts +Events\n\S+b\/1 +\S+Z +\S+ +current +1\.\d MB +2 +100\n$/
     )
   })
 
@@ -153,10 +153,9 @@ t.test('backups of one node', async t => {
     t.equal(statSync(at('b/2', FIRST)).nlink, 2)
     flipBit(at('b/2', FIRST))
     mkdirSync(at('b/foreign'))
-    await writeManifest(fs, at('b/foreign'), {
-      ...(await openDirectory(fs, at('b/1'))).manifest,
-      owner: 'another node'
-    })
+    const { manifest } = await openDirectory(fs, at('b/1'))
+    const admin = { ...manifest.admin, position: { ...manifest.admin.position, terms: [] } }
+    await writeManifest(fs, at('b/foreign'), { ...manifest, admin, owner: 'another-cluster/1' })
     await backUp('b/3', 2)
     t.same(readdirSync(at('b')), ['2', '3', 'foreign'])
     await t.resolves(verifyDirectory(at('b/3')), 'the corruption does not spread')

@@ -41,7 +41,9 @@ t.test('reuses the newest copy of each file, however the earlier backups are nam
   await tiered.fill(25)
   await create('1b', {})
   const { contexts } = (await openDirectory(volume.fs, '/backups/1b')).manifest
-  const bytes = contexts.flatMap(({ segments }) => segments).reduce((sum, file) => sum + file.bytes, 0)
+  const bytes = contexts
+    .flatMap(({ segments, keys }) => [...segments, ...keys])
+    .reduce((sum, file) => sum + file.bytes, 0)
   t.equal((await create('3', {})).reusedBytes, bytes)
 })
 

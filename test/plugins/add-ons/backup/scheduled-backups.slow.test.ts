@@ -24,6 +24,7 @@ class ScheduledNode {
   readonly fs = new FaultyFileSystem({ seed: 1 })
   readonly runs: { request: BackupRequest; succeed(): void; fail(error: Error): void }[] = []
   timeZone = 'UTC'
+  bucket: { destination?: string; hasChosenSealing: boolean } = { hasChosenSealing: false }
   schedule!: BackupSchedule
   #clock!: ManualClock
 
@@ -33,8 +34,8 @@ class ScheduledNode {
     this.schedule = new BackupSchedule({
       cron: '0 3 * * *',
       timeZone: this.timeZone,
-      keep: 2,
-      pruneExpired: false,
+      retention: { keep: 2, pruneExpired: false },
+      ...this.bucket,
       needsAllContexts: () => true,
       backups: {
         node: 'a/b',
@@ -207,4 +208,34 @@ t.test('config check refuses the backup properties with which a node would not s
   t.match((await check('schedule=daily')).report.errors, [/schedule is "daily"/])
   t.match((await check('schedule=@daily', 'time-zone=Berlin')).report.errors, [/time-zone is "Berlin"/])
   t.match((await check('destination=backups')).report.errors, [/destination is invalid/])
+})
+
+t.test('a schedule without a backup key goes on only if release 0.5 has run it with that bucket', async t => {
+  const destination = 's3://backups/shop'
+  const start = async (node: ScheduledNode, bucket: ScheduledNode['bucket']) => {
+    node.bucket = bucket
+    const { isUnsealed, status } = (await node.start(1)).schedule
+    await node.pass(0)
+    return { isUnsealed, needsKey: /needs a backup key/.test(status.failure ?? '') }
+  }
+  const [fresh, upgraded] = [new ScheduledNode(), new ScheduledNode()]
+  for (let i = 0; i < 2; i++)
+    t.same(await start(fresh, { destination, hasChosenSealing: false }), {
+      isUnsealed: false,
+      needsKey: true
+    })
+  t.same(await start(fresh, { destination, hasChosenSealing: true }), { isUnsealed: false, needsKey: false })
+
+  upgraded.fs.put('/data/schedule.json', Buffer.from(JSON.stringify({ dueAtMs: MIDNIGHT_MS + 3 * HOUR_MS })))
+  for (let i = 0; i < 2; i++)
+    t.same(await start(upgraded, { destination, hasChosenSealing: false }), {
+      isUnsealed: true,
+      needsKey: false
+    })
+  await start(upgraded, { destination, hasChosenSealing: true })
+  t.same(
+    await start(upgraded, { destination, hasChosenSealing: false }),
+    { isUnsealed: false, needsKey: true },
+    'and not after it has had a key'
+  )
 })

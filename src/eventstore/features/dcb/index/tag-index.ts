@@ -1,3 +1,4 @@
+import { basename, dirname } from 'node:path'
 import { BackgroundTask, reasonOf } from '../../../../kernel/index.js'
 import {
   type BeforeReadHook,
@@ -9,6 +10,7 @@ import {
   type TransactionRecord
 } from '../../../../storage/index.js'
 import type { ContextOptions } from '../../../core/event-store-options.js'
+import type { IndexFile } from '../../../core/feature.js'
 import { appendSlicer, passCost, TimeSlicer, WorkCost } from '../../../core/pacing/time-slicer.js'
 import { type Criteria, matchesCriteria, termCount } from '../../../core/tags/criteria.js'
 import { MatchCache } from './match-cache.js'
@@ -197,6 +199,13 @@ export class TagIndex {
     this.#immutable = []
     this.#active = new Memtable(Math.max(table.firstToken, this.segments.firstToken))
     this.#wake()
+  }
+
+  /** See `FeatureState.indexFiles`. */
+  filesBefore(token: number): IndexFile[] {
+    return this.#tables
+      .filter(({ nextToken }) => nextToken <= token)
+      .map(({ path, bytes }) => ({ name: `${basename(dirname(path))}/${basename(path)}`, bytes }))
   }
 
   /** Verifies the checksums of all tables, and rebuilds the corrupt ones. */
