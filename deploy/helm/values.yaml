@@ -90,7 +90,8 @@ backupNodes:
   tolerations: []
   nodeAffinity: {}
 
-# How the pods reach the bucket of backups.destination and restore.from.
+# How the pods reach the bucket of backups.destination and restore.from. The addressing style and server-side encryption are
+# `properties` that start with myelin.s3.
 s3:
   region: ""
   # The URL of a service other than Amazon S3.

@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { S3Client } from '@aws-sdk/client-s3'
+import { loadConfig } from '@smithy/core/config'
 import { createHttpAgent } from '../../../src/wire/index.js'
 
 /** Most other servers have no regions, and Amazon redirects from this one to the bucket's. */
@@ -7,17 +8,19 @@ const DEFAULT_REGION = 'us-east-1'
 
 /**
  * Returns a client that takes its credentials, region and endpoint from the environment and the profile, as the AWS CLI does. A request
- * fails if its connection is silent for `silenceMs`.
+ * fails if its connection is silent for `silenceMs`. `addressingStyle` overrides the profile's.
  */
-export async function createClient(silenceMs: number): Promise<S3Client> {
+export async function createClient(silenceMs: number, addressingStyle?: string): Promise<S3Client> {
   const { region, serviceConfiguredEndpoint } = new S3Client().config
   // Unlike the CLI, the SDK for JavaScript reads neither these variables nor those for proxies.
   const { AWS_CA_BUNDLE: caFile, AWS_DEFAULT_REGION: fallbackRegion } = process.env
+  const style = addressingStyle ?? (await addressingStyleOfProfile())
   return new S3Client({
     region: () => region().catch(() => fallbackRegion || DEFAULT_REGION),
     followRegionRedirects: true,
     // Other servers rarely have a host name for each bucket.
-    forcePathStyle: (await serviceConfiguredEndpoint?.()) !== undefined,
+    forcePathStyle:
+      style === 'path' || (style !== 'virtual' && (await serviceConfiguredEndpoint?.()) !== undefined),
     // Many of them reject the SDK's own checksums, but all check Content-MD5.
     requestChecksumCalculation: 'WHEN_REQUIRED',
     responseChecksumValidation: 'WHEN_REQUIRED',
@@ -31,4 +34,13 @@ export async function createClient(silenceMs: number): Promise<S3Client> {
       httpsAgent: createHttpAgent('https:', { keepAlive: true, ...(caFile && { ca: readFileSync(caFile) }) })
     }
   })
+}
+
+/** The SDK for JavaScript parses this setting of the CLI, but does not use it. */
+function addressingStyleOfProfile(): Promise<string> {
+  return loadConfig({
+    environmentVariableSelector: () => undefined,
+    configFileSelector: profile => profile['s3.addressing_style'],
+    default: 'auto'
+  })()
 }

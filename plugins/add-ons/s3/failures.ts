@@ -18,7 +18,7 @@ const TRANSIENT_STATUSES = [408, 429]
  * Says why a request failed and what to do, and whether to retry it. The messages of servers and of credential providers are left out,
  * because they can quote keys and tokens.
  */
-export function classify(error: unknown): { reason: string; isTransient: boolean } {
+export function classify(error: unknown, isUpload: boolean): { reason: string; isTransient: boolean } {
   const {
     name,
     message,
@@ -40,19 +40,25 @@ export function classify(error: unknown): { reason: string; isTransient: boolean
   const isNetworkError = typeof code === 'string' || (name === 'Error' && status === 0)
   if (status < 300)
     return {
-      reason: `${isNetworkError ? message || code : 'the request or its response was invalid'}. Check the network, AWS_ENDPOINT_URL and AWS_CA_BUNDLE`,
+      reason: `${isNetworkError ? message || code : 'the request or its response was invalid'}. Check the network, AWS_ENDPOINT_URL${code === 'ENOTFOUND' ? ' and myelin.s3.addressing-style' : ' and AWS_CA_BUNDLE'}`,
       isTransient: true
     }
-  const advice =
-    status >= 500
-      ? 'Check that it is healthy and has free space'
-      : "Check the bucket's name, region and quota, and the credentials and their permissions"
   return {
-    reason: `the server answered ${status} ${name}. ${advice}`,
+    reason: `the server answered ${status} ${name}. ${adviceFor(status, isUpload)}`,
     isTransient:
       status >= 500 ||
       TRANSIENT_STATUSES.includes(status) ||
       TRANSIENT_ERRORS.includes(name) ||
       clockSkewCorrected
   }
+}
+
+function adviceFor(status: number, isUpload: boolean): string {
+  if (status >= 500) return 'Check that it is healthy and has free space'
+  const general =
+    "Check the bucket's name, region and quota, the credentials and their permissions, and myelin.s3.addressing-style"
+  // A policy that demands encryption answers like a missing permission.
+  return isUpload && (status === 403 || status === 400)
+    ? `If the bucket demands server-side encryption, check myelin.s3.server-side-encryption and myelin.s3.kms-key-id. ${general}`
+    : general
 }

@@ -7,11 +7,13 @@ import {
   ListObjectsV2Command,
   NoSuchKey,
   PutObjectCommand,
-  type S3Client
+  type S3Client,
+  type ServerSideEncryption
 } from '@aws-sdk/client-s3'
 import { BufferCollector, sleep, systemClock } from '../../../src/kernel/index.js'
 import type { ObjectEntry } from '../../../src/storage/index.js'
 import { classify } from './failures.js'
+import type { S3Options } from './properties.js'
 
 export interface S3Limits {
   readonly attemptsMax: number
@@ -29,6 +31,7 @@ export class S3Requests {
 
   constructor(
     private readonly client: S3Client,
+    private readonly options: S3Options,
     private readonly limits: S3Limits
   ) {}
 
@@ -53,7 +56,13 @@ export class S3Requests {
 
   async put({ url, content }: { url: string; content: Uint8Array }, signal: AbortSignal): Promise<void> {
     const md5 = createHash('md5').update(content).digest('base64')
-    const command = new PutObjectCommand({ ...locate(url), Body: content, ContentMD5: md5 })
+    const command = new PutObjectCommand({
+      ...locate(url),
+      Body: content,
+      ContentMD5: md5,
+      ServerSideEncryption: this.options.encryption as ServerSideEncryption | undefined,
+      SSEKMSKeyId: this.options.kmsKeyId
+    })
     // The signature covers Content-MD5. A second hash of the content would double the CPU time.
     command.middlewareStack.add(
       next => args => {
@@ -63,7 +72,7 @@ export class S3Requests {
       },
       { step: 'build' }
     )
-    await this.#retry(signal, abortSignal => this.client.send(command, { abortSignal }))
+    await this.#retry(signal, abortSignal => this.client.send(command, { abortSignal }), { isUpload: true })
   }
 
   async delete({ url }: { url: string }, signal: AbortSignal): Promise<void> {
@@ -95,7 +104,11 @@ export class S3Requests {
     }
   }
 
-  async #retry<T>(signal: AbortSignal, attempt: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  async #retry<T>(
+    signal: AbortSignal,
+    attempt: (signal: AbortSignal) => Promise<T>,
+    { isUpload = false } = {}
+  ): Promise<T> {
     const { attemptsMax, firstRetryMs, attemptMs } = this.limits
     for (let attempts = 1; ; attempts++) {
       const deadline = AbortSignal.timeout(attemptMs)
@@ -107,7 +120,7 @@ export class S3Requests {
           once(ended, 'abort').then(() => Promise.reject(ended.reason))
         ])
       } catch (error) {
-        const { reason, isTransient } = classify(deadline.aborted ? deadline.reason : error)
+        const { reason, isTransient } = classify(deadline.aborted ? deadline.reason : error, isUpload)
         if (!isTransient || attempts === attemptsMax) throw new Error(reason)
       }
       await sleep(systemClock, firstRetryMs * 2 ** (attempts - 1), signal)

@@ -1,8 +1,9 @@
 import { once } from 'node:events'
 import { MessageChannel, Worker } from 'node:worker_threads'
 import type { ObjectEntry, ObjectStore } from '../../../src/storage/index.js'
+import type { S3Options } from './properties.js'
 import type { S3Limits, S3Requests } from './s3-requests.js'
-import type { WorkerCall, WorkerReply } from './worker-main.js'
+import type { WorkerCall, WorkerData, WorkerReply } from './worker-main.js'
 
 const LIMITS: S3Limits = { attemptsMax: 6, firstRetryMs: 500, silenceMs: 30_000, attemptMs: 180_000 }
 /** The worker ends after this long without a request, which frees its memory. */
@@ -19,6 +20,7 @@ export class S3Store implements ObjectStore {
 
   constructor(
     private readonly entry: URL,
+    private readonly options: S3Options,
     private readonly limits = LIMITS
   ) {}
 
@@ -78,7 +80,7 @@ export class S3Store implements ObjectStore {
   #spawn(): { worker: Worker; failed: AbortSignal } {
     const worker = new Worker(this.entry, {
       name: 's3',
-      workerData: this.limits,
+      workerData: { options: this.options, limits: this.limits } satisfies WorkerData,
       // The SDK would print advice for developers.
       execArgv: ['--no-warnings'],
       resourceLimits: { maxYoungGenerationSizeMb: 4 }

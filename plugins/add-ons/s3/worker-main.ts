@@ -1,7 +1,13 @@
 import { homedir } from 'node:os'
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads'
 import { createClient } from './client.js'
+import type { S3Options } from './properties.js'
 import { type S3Limits, S3Requests } from './s3-requests.js'
+
+export interface WorkerData {
+  readonly options: S3Options
+  readonly limits: S3Limits
+}
 
 export interface WorkerCall {
   readonly method: keyof S3Requests
@@ -19,8 +25,12 @@ try {
   process.env.HOME = '/'
 }
 
-const limits = workerData as S3Limits
-const requests = new S3Requests(await createClient(limits.silenceMs), limits)
+const { options, limits } = workerData as WorkerData
+const requests = new S3Requests(
+  await createClient(limits.silenceMs, options.addressingStyle),
+  options,
+  limits
+)
 
 parentPort!.on('message', async ({ method, request, port }: WorkerCall) => {
   const cancelled = new AbortController()

@@ -34,13 +34,17 @@ t.test('the S3 store', { skip: missingProgram('weed') ?? false }, async t => {
   const open = (env: Record<string, string> = keys, limits: Partial<S3Limits> = {}) => {
     for (const name of Object.keys(process.env)) if (/^AWS_|_PROXY$/i.test(name)) delete process.env[name]
     Object.assign(process.env, { HOME: directory, AWS_EC2_METADATA_DISABLED: 'true' }, env)
-    return new S3Store(WORKER, {
-      attemptsMax: 5,
-      firstRetryMs: 1,
-      silenceMs: 60_000,
-      attemptMs: 60_000,
-      ...limits
-    })
+    return new S3Store(
+      WORKER,
+      {},
+      {
+        attemptsMax: 5,
+        firstRetryMs: 1,
+        silenceMs: 60_000,
+        attemptMs: 60_000,
+        ...limits
+      }
+    )
   }
   const isReadBy = async (store: S3Store) => CONTENT.equals((await store.get(OBJECT, 1e6, signal))!)
   const fileWith = (name: string, content: string) => {
