@@ -13,7 +13,10 @@ const INSECURE = { kind: 'insecureConfiguration', severity: 'degraded' } as cons
 /** These problems would tell an attacker about weak spots, so they are attributed to `_admin`, which hides them from other callers. */
 const FOR_ADMINISTRATORS = { ...INSECURE, context: ADMIN_CONTEXT }
 
-/** Creates the `configuration` component of /actuator/health, which is WARN if this node's settings defeat a configured protection, or if a token is about to expire. */
+/**
+ * Creates the `configuration` component of /actuator/health, which is WARN if this node's settings defeat a configured protection, if a
+ * token is about to expire, or if a restore is unconfirmed.
+ */
 export function configurationHealth(settings: Settings, info: KernelInfo, cluster: Cluster): HealthCheck {
   const fixed: Problem[] = [
     ...findMtlsBypasses(settings).map(exposure => ({ ...exposure, ...INSECURE })),
@@ -31,7 +34,8 @@ export function configurationHealth(settings: Settings, info: KernelInfo, cluste
         ...fixed,
         ...missingRestrictions(cluster),
         ...idlePlugins(cluster),
-        ...tokenProblems(settings, cluster)
+        ...tokenProblems(settings, cluster),
+        ...unconfirmedRestore(cluster)
       ])
   }
 }
@@ -47,6 +51,26 @@ export function restrictionsOf(settings: Settings): string[] {
 function tokenProblems(settings: Settings, cluster: Cluster): Problem[] {
   if (!settings.boolean('axoniq.axonserver.accesscontrol.enabled')) return []
   return expiringTokens(cluster.view.metadata().access, cluster.options.clock.now())
+}
+
+function unconfirmedRestore({ view }: Cluster): Problem[] {
+  const metadata = view.metadata()
+  const { unconfirmed } = metadata.snapshot().restore ?? {}
+  if (unconfirmed === undefined) return []
+  const isAdminNode = metadata.groupOf(metadata.admin).members.some(({ node }) => node === view.node)
+  return [
+    {
+      ...FOR_ADMINISTRATORS,
+      kind: 'restoreUnconfirmed',
+      title: 'The restore has not been confirmed',
+      meaning: `The accounts and outgoing URLs come from a backup of ${new Date(unconfirmed.takenAtMs).toISOString()}. Credentials that were revoked since then work again`,
+      remedy: 'Revoke those again. Then review and confirm what the restore installed',
+      command: ['confirm-restore'],
+      commandNode: isAdminNode ? view.node : undefined,
+      isCommandOptional: true,
+      isClusterWide: true
+    }
+  ]
 }
 
 function missingRestrictions({ reports, options }: Cluster): Problem[] {

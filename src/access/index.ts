@@ -37,6 +37,7 @@ export { clientNetworkKey } from './client-network-key.js'
 export {
   formatGrants,
   type Grants,
+  isAdministrator,
   mergeGrants,
   parseGrants,
   rightsOfRoles

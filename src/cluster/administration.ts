@@ -20,7 +20,8 @@ import {
   type ContextRecord,
   type GroupRecord,
   type NodeAndRole,
-  toNodeInfo
+  toNodeInfo,
+  type UnconfirmedRestore
 } from './metadata/records.js'
 
 /** The status of a membership change that has been accepted but has not yet taken effect everywhere. */
@@ -228,6 +229,16 @@ export class ClusterAdministration {
         `The newest preserved event store of ${formatList(stores)} may be only on ${name}. Nothing was changed: recreate the context, so that other nodes get its events. Or stop ${name}, keep its disk, and try again`
       )
     return this.#submit({ kind: 'unregisterNode', name, atMs: this.#now() })
+  }
+
+  /** What a restore has installed, until an operator has confirmed it. */
+  get unconfirmedRestore(): UnconfirmedRestore | undefined {
+    return this.#cluster.admin.metadata.snapshot().restore?.unconfirmed
+  }
+
+  /** Ends the finding about a restore. Idempotent. */
+  confirmRestore(): Promise<void> {
+    return this.#submit({ kind: 'confirmRestore' })
   }
 
   /** Sets the role that a node gets in new replication groups. Unless `futureOnly` is set, it takes that role in the existing ones too. */

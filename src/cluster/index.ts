@@ -39,8 +39,10 @@ export {
   type NodeDescription,
   type RecoveryRecord,
   storesEvents,
-  toNodeInfo
+  toNodeInfo,
+  type UnconfirmedRestore
 } from './metadata/records.js'
+export type { RestoreInventory } from './metadata/restore-inventory.js'
 export { type ParsedTemplate, readTemplate } from './metadata/template/read-template.js'
 export type { RecoveryPreview } from './recovery/preview.js'
 export type { QuorumRecovery } from './recovery/quorum-recovery.js'

@@ -43,12 +43,14 @@ const WORKING = [
   `backup verify ${directory}/first`,
   `diagnose ${directory}/report.json`,
   'repair -c default',
+  'confirm-restore --dry-run',
   'quarantine list',
   ...['status', 'scrub', 'recoveries', 'streams', 'schedules', 'erasures', 'clients', 'processors'],
   'schedules disarm --yes'
 ]
 const DESTRUCTIVE = [
   'arm-context -c default',
+  'confirm-restore',
   'continue-alone',
   'convert-context -c default',
   'erase -a o1',

@@ -78,6 +78,10 @@ t.test('a cluster with TLS and access control', options, async t => {
   const acknowledged = await application.stop()
   t.same(await application.read(), acknowledged, 'loses no event while each volume in turn is replaced')
 
+  // The values do not name this context, so only the backup knows its members.
+  await kubernetes.pod('myelin-1').exec('myelin', 'register-context', '-c', 'extra', '-n', PODS.join())
+  const restored = { _admin: PRIMARIES, default: PRIMARIES, extra: PRIMARIES }
+  await becomes('the extra context exists', () => securedMembers(kubernetes.pod('myelin-0')), restored)
   const stoppedAtMs = Date.now()
   const hasBackup = async () => {
     const json = await kubernetes.pod('myelin-0').exec('myelin', 'backup', 'list', destination, '-o', 'json')
@@ -110,8 +114,15 @@ t.test('a cluster with TLS and access control', options, async t => {
     'is restored with its events and tokens after all volumes are lost'
   )
 
+  await becomes('all contexts have their members', () => securedMembers(kubernetes.pod('myelin-0')), restored)
+  t.match(
+    await kubernetes.pod('myelin-2').exec('myelin', 'confirm-restore', '--yes'),
+    /Other applications and users: 2.*The restore is confirmed/s,
+    'is ready before the restore is confirmed'
+  )
+
   await kubernetes.pod('myelin-1').exec('myelin', 'register-context', '-c', 'later', '-n', PODS.join())
-  const withLater = { _admin: PRIMARIES, default: PRIMARIES, later: PRIMARIES }
+  const withLater = { ...restored, later: PRIMARIES }
   const hasLater = () =>
     becomes('the later context exists', () => securedMembers(kubernetes.pod('myelin-0')), withLater)
   await hasLater()

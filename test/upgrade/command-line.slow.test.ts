@@ -74,6 +74,7 @@ await t.test(`this version's commands work on a node of ${LAST_RELEASE}`, async 
     ['repair -c default --forget-directories', /no known corrupt events/],
     ['quarantine list', /^0/],
     ['recoveries', /^0/],
+    ['confirm-restore --yes', /earlier release/],
     ['register-application -a shop -r MONITOR@default --expires 1d', /Nothing was changed/],
     ['register-application -a shop -r MONITOR@default', /AccessToken is/],
     ['renew-token --application shop --overlap 1h', /Nothing was changed/],

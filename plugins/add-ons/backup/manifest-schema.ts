@@ -32,14 +32,19 @@ const Position = Type.Object({
 })
 
 const Grants = Type.Array(Type.Object({ context: Text, roles: Texts }))
-const Members = Type.Array(Type.Object({ id: Id, node: Text, role: Type.StringEnum(NODE_ROLES) }))
+const Role = Type.StringEnum(NODE_ROLES)
+const Members = Type.Array(Type.Object({ id: Id, node: Text, role: Role }))
+const Plugins = Type.Object({ records: Type.Array(Type.Object({ name: Text, config: TextMap })) })
 
 /** The parts of `MetadataState` that a restore reads or keeps. */
 const ClusterMetadata = Type.Object({
   initialised: Type.Unsafe<true>({ enum: [true] }),
   nextId: Id,
   nextMember: Type.Integer({ ...Id, minimum: 2 }),
-  nodes: Type.Array(Type.Object({ name: Text, member: Id })),
+  nodes: Type.Array(Type.Object({ name: Text, member: Id, role: Optional(Role) })),
+  planned: Optional(
+    Type.Array(Type.Object({ group: Text, node: Text, role: Optional(Role), nodeRole: Optional(Role) }))
+  ),
   groups: Type.Array(Type.Object({ name: Text, members: Members, changedAtMs: Uint48, isImplicit: Flag })),
   contexts: Type.Array(
     Type.Object({
@@ -51,6 +56,7 @@ const ClusterMetadata = Type.Object({
       replicationGroup: Text,
       metaData: TextMap,
       dcb: Optional(Flag),
+      plugins: Optional(Plugins),
       balanced: Optional(Type.Array(Type.Object({ name: Text, tokenStoreIdentifier: Text }))),
       processors: Optional(
         Type.Array(
@@ -124,6 +130,7 @@ const ContextCheckpoint = Type.Object({
     })
   ),
   streams: Optional(Uint48),
+  plugins: Optional(Plugins),
   dcb: Optional(Type.Object({ count: Uint48, unchangedFrom: Uint48 })),
   retention: Optional(
     Type.Object({

@@ -39,6 +39,7 @@ export async function restoreAsNewCluster(options: ClusterRestoreOptions): Promi
   const files = new BackupFileRestorer(options)
   const stateImport = new StateImport(store)
   const configuration = new BackedUpMetadata(manifest.admin).toSingleNode({
+    backup: manifest,
     cluster: randomId(),
     node,
     names

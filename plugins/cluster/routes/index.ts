@@ -12,6 +12,7 @@ import { localTokenRoutes, nodeRoutes } from './node-routes.js'
 import { quarantineRoutes } from './quarantine-routes.js'
 import { raftRoutes } from './raft-routes.js'
 import { recoveryRoutes } from './recovery-routes.js'
+import { restoreRoutes } from './restore-routes.js'
 import { scrubRoutes } from './scrub-routes.js'
 import { statusRoute } from './status-route.js'
 
@@ -52,6 +53,7 @@ export const ROUTES_BINDING = contribute(
       ...accountRoutes(access),
       ...scrubRoutes(repair, settings.string(`${PREFIX}.controldb-backup-location`)!),
       ...recoveryRoutes(quorumRecovery),
+      ...restoreRoutes(administration),
       ...quarantineRoutes(quarantine),
       ...raftRoutes(administration)
     ]

@@ -71,7 +71,7 @@ export const CLUSTER_FINDING_KINDS = {
   },
   nodeSilent: {
     meaning:
-      'A node is unreachable. It is down, or [cut off](../concepts/network-partitions.md) with the applications that can reach no other node. Also reported if the cluster template gives a role to a node that has never joined.',
+      'A node is unreachable. It is down, or [cut off](../concepts/network-partitions.md) with the applications that can reach no other node. Also reported if the cluster template or a restored backup gives a role to a node that has not joined.',
     remedy:
       'Start the node, or repair its network. If it is [permanently lost](../how-to/handle-node-failures.md), remove it with `myelin unregister-node`.'
   },
@@ -177,6 +177,12 @@ export const PROBLEM_KINDS = {
     meaning:
       "A health component, such as a plugin's, reports a problem that has no kind of its own, or its check fails or hangs. Critical if the component is DOWN.",
     remedy: "See the details at `/actuator/health/COMPONENT` on that node, and the node's log."
+  },
+  restoreUnconfirmed: {
+    meaning:
+      'The cluster was restored from a backup, and nobody has confirmed the administrators and outgoing URLs that came with it. Credentials that were revoked after the backup work again.',
+    remedy:
+      'Review the list with `myelin confirm-restore --dry-run`. Delete what you do not recognise, revoke those credentials again, and run `myelin confirm-restore`.'
   },
   handlerStuck: {
     meaning:

@@ -71,7 +71,7 @@ export interface ContextObservation {
   /** The highest `min-active-backups` among the members' nodes. Absent until the leader has reported. */
   readonly minActiveBackups?: number | undefined
   readonly properties?: Readonly<Record<string, string>>
-  /** The roles that the cluster template gives to nodes that have never joined. */
+  /** The roles that the cluster template or a restore has planned for nodes that have never joined. */
   readonly planned?: readonly PlannedRole[] | undefined
   /** Whether a membership change is pending. */
   readonly isChanging?: boolean

@@ -133,7 +133,9 @@ function collectContextFacts(record: ContextRecord, indexed: IndexedSources): Co
     properties: record.metaData,
     planned: metadata
       .snapshot()
-      .planned?.filter(one => one.group === record.replicationGroup && !one.isStandIn),
+      .planned?.filter(
+        one => one.group === record.replicationGroup && one.role !== undefined && !one.isStandIn
+      ),
     isChanging,
     lacksOldEvents: leaderReport?.hasDropped === true && !hasCompleteReplica(record.group, indexed),
     appendsNeedOldEvents: leaderReport?.appendsNeedOldEvents,

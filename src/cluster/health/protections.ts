@@ -201,7 +201,7 @@ function checkPlannedNodes(
   return {
     kind: 'nodeSilent',
     title: `${first.node} has not taken up its role ${first.role}`,
-    meaning: 'The cluster template gives it that role, but the node has never joined',
+    meaning: 'The cluster template or the restored backup gives it that role, but the node has not joined',
     remedy: `Start ${first.node}, or see its log for why it cannot join. To do without it`,
     isOptional: true,
     command: ['unregister-node', '-n', first.node]

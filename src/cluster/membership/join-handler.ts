@@ -3,10 +3,11 @@ import { RefusalLog } from '../../peers/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { ClusterDeps } from '../metadata/cluster-deps.js'
 import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
+import { formerRoleOf } from '../metadata/former-members.js'
 import { checkRole } from '../metadata/members.js'
 import { ADMIN_GROUP } from '../metadata/names.js'
 import { peerAddresses } from '../metadata/records.js'
-import { PEER_FEATURE_VERSION_MIN } from '../metadata/schema.js'
+import { PEER_FEATURE_VERSION_MIN, RESTORE_FEATURE_VERSION } from '../metadata/schema.js'
 import type { MetadataWriter } from '../routing/metadata-writer.js'
 import {
   CLUSTER_PROTOCOL_VERSION,
@@ -87,7 +88,8 @@ async function admit(
       'AXONIQ-2502',
       `The node uses cluster protocol version ${protocol}, but this cluster uses version ${CLUSTER_PROTOCOL_VERSION}. Install the same version on all nodes`
     )
-  if (rulesMax < Math.max(admin.featureVersion, PEER_FEATURE_VERSION_MIN))
+  const versionMin = admin.metadata.snapshot().restore ? RESTORE_FEATURE_VERSION : PEER_FEATURE_VERSION_MIN
+  if (rulesMax < Math.max(admin.featureVersion, versionMin))
     throw new ServerError(
       'AXONIQ-2502',
       `${node.name} runs an earlier version of Myelin that cannot read this cluster's configuration. Upgrade it to the version of the other nodes, one release at a time`
@@ -125,11 +127,11 @@ async function admit(
   return { cluster, member: record.member, nodes: peerAddresses(nodes.filter(other => other !== record)) }
 }
 
-/** A node that is registered again keeps its role, so a request for another one must not appear to succeed. */
-function rejectOtherRole({ nodes }: ClusterMetadata, name: string, requested: string): void {
-  const known = nodes.find(node => node.name === name && node.leaving === undefined)
-  const { role = 'PRIMARY' } = known ?? {}
-  if (known !== undefined && role !== requested)
+/** A node that is registered again keeps its role, even after a restore, so a request for another one must not appear to succeed. */
+function rejectOtherRole(metadata: ClusterMetadata, name: string, requested: string): void {
+  const known = metadata.nodes.find(node => node.name === name && node.leaving === undefined)
+  const role = known ? (known.role ?? 'PRIMARY') : formerRoleOf(metadata.snapshot(), name)
+  if (role !== undefined && role !== requested)
     throw new ServerError(
       'AXONIQ-2311',
       `${name} is already registered with the role ${role}. Nothing was changed. Register it without a role, and change the role with "myelin set-node-role -n ${name} -r ${requested}"`

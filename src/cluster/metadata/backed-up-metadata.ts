@@ -1,8 +1,9 @@
 import { type AccessState, type Grants, withoutTokenUsage } from '../../access/index.js'
 import type { GroupPosition, Member } from '../../consensus/index.js'
-import type { GroupCheckpoint } from '../../eventstore/index.js'
+import { type GroupCheckpoint, type PortableCheckpoint, pluginsOfCheckpoint } from '../../eventstore/index.js'
 import type { AdminCheckpointPayload } from './admin-group.js'
 import { deleteContext } from './context-changes.js'
+import { planFormerRoles } from './former-members.js'
 import { ADMIN_CONTEXT, checkName, directoryName, nextGeneration } from './names.js'
 import { addMissingNodeRecord } from './node-changes.js'
 import { ownMemberId, withSoleMember } from './positions.js'
@@ -11,18 +12,29 @@ import {
   type ContextRecord,
   type MetadataState,
   type NodeDescription,
-  storesEvents
+  type PlannedRole,
+  storesEvents,
+  type UnconfirmedRestore
 } from './records.js'
 import { toRecoveredContext } from './recovery-changes.js'
+import { type RestoreInventory, takeInventory } from './restore-inventory.js'
 import { CHANGE_SCHEMA, newestFeatureVersion } from './schema.js'
 
+/** What is restored. */
+export interface RestoreSelection {
+  readonly backup: {
+    readonly takenAtMs: number
+    readonly contexts: readonly { readonly name: string; readonly checkpoint: PortableCheckpoint }[]
+  }
+  /** The contexts to restore, as a map from old name to new name. */
+  readonly names: ReadonlyMap<string, string>
+}
+
 /** The single-node cluster that a backup is restored into. */
-export interface RestoreTarget {
+export interface RestoreTarget extends RestoreSelection {
   /** A new cluster id, so that nodes of the original cluster never mistake the restored node for a peer. */
   readonly cluster: string
   readonly node: NodeDescription
-  /** The contexts to restore, as a map from old name to new name. */
-  readonly names: ReadonlyMap<string, string>
 }
 
 /** The cluster metadata in a backed-up checkpoint of `_admin`. */
@@ -51,16 +63,16 @@ export class BackedUpMetadata {
   }
 
   /** Returns the metadata rewritten for a cluster that consists only of `node`. Throws AXONIQ-2308 if a new context name is invalid. */
-  toSingleNode({ cluster, node, names }: RestoreTarget): MetadataState {
-    let { state } = this
-    for (const { name } of this.state.contexts)
-      if (!names.has(name)) state = deleteContext(state, { kind: 'deleteContext', name })
-    for (const [from, to] of names) if (from !== to) state = renameContext(state, from, to)
+  toSingleNode(target: RestoreTarget): MetadataState {
+    const { cluster, node, names } = target
+    const state = this.#select(names)
     const withoutNodes: MetadataState = {
       ...state,
       ...(state.access && { access: withoutTokenUsage(state.access) }),
       nodes: [],
-      ...(state.planned && { planned: [] }),
+      planned: planFormerRoles(state, node.name),
+      // This replaces whatever the backup says about an earlier restore.
+      restore: { groups: state.groups.map(({ name }) => name), unconfirmed: this.inventoryOfCluster(target) },
       ...(state.preserved && { preserved: [] }),
       adminSettled: 0,
       groups: state.groups
@@ -73,6 +85,41 @@ export class BackedUpMetadata {
     }
     return addMissingNodeRecord(withoutNodes, { kind: 'adoptNode', cluster, node })
   }
+
+  /** Returns the roles that `toSingleNode` plans if the restored node has this name. */
+  plannedRoles(names: RestoreSelection['names'], node: string): PlannedRole[] {
+    return planFormerRoles(this.#select(names), node)
+  }
+
+  /** Lists what `toSingleNode` installs. The metadata and a context's checkpoint each have its plugins, and either may take effect. */
+  inventoryOfCluster(selection: RestoreSelection): UnconfirmedRestore {
+    const { access, contexts } = this.#select(selection.names)
+    const plugins = [
+      ...contexts.map(({ name, plugins }) => [name, plugins] as const),
+      ...storedPlugins(selection)
+    ]
+    return { takenAtMs: selection.backup.takenAtMs, ...takeInventory(access, plugins) }
+  }
+
+  /** Lists what the contexts' stores install in an existing cluster. */
+  inventoryOfStores(selection: RestoreSelection): RestoreInventory {
+    return takeInventory(undefined, storedPlugins(selection))
+  }
+
+  /** Returns the metadata with only these contexts, under their new names. */
+  #select(names: RestoreSelection['names']): MetadataState {
+    let { state } = this
+    for (const { name } of this.state.contexts)
+      if (!names.has(name)) state = deleteContext(state, { kind: 'deleteContext', name })
+    for (const [from, to] of names) if (from !== to) state = renameContext(state, from, to)
+    return state
+  }
+}
+
+function storedPlugins({ backup, names }: RestoreSelection) {
+  return backup.contexts
+    .filter(({ name }) => names.has(name))
+    .map(({ name, checkpoint }) => [names.get(name)!, pluginsOfCheckpoint(checkpoint)] as const)
 }
 
 /** Returns a group's position in a restored single-node cluster. Index and term are retained, because the event files refer to them. */

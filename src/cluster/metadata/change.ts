@@ -75,8 +75,10 @@ export type MetadataChange =
   /** Records a node's new name or internal address. `member` is the node's member id in `_admin`. */
   | ({ readonly kind: 'moveNode'; readonly member: number } & NodeAddress)
   | { readonly kind: 'unregisterNode'; readonly name: string; readonly atMs: number }
-  /** Discards the roles that the cluster template gives to a node that has never joined. */
+  /** Discards the roles that are planned for a node that has never joined. */
   | { readonly kind: 'unregisterPlannedNode'; readonly name: string }
+  /** Records that an operator has reviewed what the restore installed. */
+  | { readonly kind: 'confirmRestore' }
   | {
       readonly kind: 'createGroup'
       readonly name: string

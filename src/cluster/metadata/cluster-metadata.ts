@@ -14,6 +14,7 @@ import {
   updateContext
 } from './context-changes.js'
 import { type ContextIdentity, deletedBy, identityOf, withDeletions } from './deletions.js'
+import { registerInRestoredCluster, withoutPlannedNode } from './former-members.js'
 import { createGroup, deleteGroup, removeMember, setMember, setNodeRole } from './group-changes.js'
 import { ADMIN_CONTEXT, ADMIN_GROUP } from './names.js'
 import {
@@ -268,7 +269,9 @@ function applyChange(state: MetadataState, change: MetadataChange): MetadataStat
     case 'adoptNode':
       return addMissingNodeRecord(state, change)
     case 'registerNode':
-      return assignPlannedRoles(registerNode(state, change), change)
+      return state.restore
+        ? registerInRestoredCluster(state, change)
+        : assignPlannedRoles(registerNode(state, change), change)
     case 'setNodeRole':
       return setNodeRole(state, change)
     case 'describeNode':
@@ -278,7 +281,9 @@ function applyChange(state: MetadataState, change: MetadataChange): MetadataStat
     case 'unregisterNode':
       return unregisterNode(state, change)
     case 'unregisterPlannedNode':
-      return { ...state, planned: state.planned?.filter(({ node }) => node !== change.name) ?? [] }
+      return withoutPlannedNode(state, change.name)
+    case 'confirmRestore':
+      return state.restore ? { ...state, restore: { groups: state.restore.groups } } : state
     case 'createGroup':
       return createGroup(state, change)
     case 'deleteGroup':

@@ -4,6 +4,7 @@ import type { ContextPlugins } from '../../eventstore/index.js'
 import type { KnownProcessor } from '../../messaging/index.js'
 import type { PeerAddress } from '../../peers/index.js'
 import type { NodeInfo } from './node-info.js'
+import type { RestoreInventory } from './restore-inventory.js'
 
 /** The member id of the node that bootstrapped the cluster. Used in `_admin`, and in groups created before node records were introduced. */
 export const BOOTSTRAP_MEMBER_ID = 1
@@ -138,14 +139,21 @@ export interface RecoveryRecord extends RecoveryDecision {
   readonly lostCluster?: string
 }
 
-/** A role that the cluster template gives to a node. The role is assigned when the node joins. */
+/** A role that the cluster template gives to a node, or that it had before a restore. The role is assigned when the node joins. */
 export interface PlannedRole {
   readonly group: string
   readonly node: string
   /** The role to assign. If absent, the node is removed from the group. */
   readonly role?: string
-  /** Set for the bootstrap node, which is a temporary PRIMARY until a planned primary joins. */
+  /** Set for the bootstrap node, which is a temporary PRIMARY until planned primaries take over. */
   readonly isStandIn?: true
+  /** The role that a node of the backed-up cluster had as its own. Each has one such plan, for `_admin`. */
+  readonly nodeRole?: string
+}
+
+/** What a restore has installed, from a backup that was taken at `takenAtMs`. */
+export interface UnconfirmedRestore extends RestoreInventory {
+  readonly takenAtMs: number
 }
 
 /** The desired state of a cluster, in the JSON form that checkpoints store. */
@@ -165,8 +173,10 @@ export interface MetadataState {
   readonly adminMetaData?: Readonly<Record<string, string>>
   /** The applications and users. Absent until the first one is created. */
   readonly access?: AccessState
-  /** Template roles that have not been assigned yet. Absent if the cluster was formed without a template. */
+  /** The roles that have not been assigned yet. Absent if the cluster was formed without a template or a restore. */
   readonly planned?: readonly PlannedRole[]
+  /** Set if the cluster was restored, with the names of the groups from the backup. Requires feature version 5. */
+  readonly restore?: { readonly groups: readonly string[]; readonly unconfirmed?: UnconfirmedRestore }
   /** The most recent deletions, oldest first. Absent until a context is deleted under feature version 4. */
   readonly deletions?: readonly DeletionRecord[]
   /** Deleted contexts with preserved stores. An entry is removed when its name is reused. */

@@ -28,6 +28,8 @@ export const PEER_STORE_FEATURE_VERSION = 7
 
 /** The feature version that introduced the roles `BACKUP` and `ERASE`, and the expiry and usage of tokens. */
 export const ACCOUNTS_FEATURE_VERSION = 5
+/** The feature version that every node of a restored cluster needs, because an older one would assign the former roles differently. */
+export const RESTORE_FEATURE_VERSION = 5
 
 const NODE = {
   name: 1,
@@ -79,6 +81,7 @@ export const CHANGE_SCHEMA: Since<MetadataChange> = {
   moveNode: { kind: 2, member: 2, name: 2, internalHost: 2, internalPort: 2 },
   unregisterNode: { kind: 1, name: 1, atMs: 1 },
   unregisterPlannedNode: { kind: 4, name: 4 },
+  confirmRestore: { kind: 5 },
   createGroup: { kind: 1, name: 1, roles: ROLE, atMs: 1 },
   deleteGroup: { kind: 1, name: 1, preserve: 2, isRecorded: 4 },
   setMember: { kind: 1, group: 1, node: 1, role: 1, atMs: 1 },

@@ -119,7 +119,13 @@ export async function failingComponents(
       { securityWarnings: [] } as never,
       {
         reports: { restrictionsElsewhere: () => [] },
-        view: { reports: { plugins: { on: () => ({}) } } }
+        view: {
+          reports: { plugins: { on: () => ({}) } },
+          metadata: () => ({
+            snapshot: () => ({ restore: { unconfirmed: { takenAtMs: 0 } } }),
+            groupOf: () => ({ members: [] })
+          })
+        }
       } as never
     )
   ]

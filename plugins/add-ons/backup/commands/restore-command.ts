@@ -30,6 +30,7 @@ import {
   joinLines,
   stalenessWarnings
 } from './output.js'
+import { describeInstalled, nextSteps } from './restore-report.js'
 
 const PREFIX = 'axoniq.axonserver'
 const PROPERTY = /^(--|-D)[^=]+\./
@@ -62,9 +63,12 @@ export async function restoreCommand(
     throw corruptBackupError(directory, problems[0]!)
   const names = chooseContexts(manifest, parsed)
   if (!parsed.has('allow-incomplete')) rejectTruncatedContexts(manifest, names)
+  const { installed, lines } = describeInstalled(manifest, names, parsed.has('into-cluster'))
   const report = (steps: readonly string[]) => {
-    const message = joinLines([...describeRestored(manifest, names), ...steps])
-    return isJson ? joinLines([JSON.stringify({ ...backupJson(backup, names), message })]) : message
+    const message = joinLines([...describeRestored(manifest, names), ...lines, ...steps])
+    return isJson
+      ? joinLines([JSON.stringify({ ...backupJson(backup, names), installed, message })])
+      : message
   }
   const kernel = await prepare()
   try {
@@ -83,10 +87,10 @@ export async function restoreCommand(
     }
     const store = kernel.resolve(KeyValueStore)
     await withFullCollections(() => restoreAsNewCluster({ ...options, node, randomId: randomUUID, store }))
+    return report(nextSteps(manifest, names, node.name))
   } finally {
     await kernel.stop()
   }
-  return report(nextSteps(manifest))
 }
 
 function describeNode(settings: Settings): NodeDescription {
@@ -159,16 +163,5 @@ function describeRestored(manifest: Manifest, names: ReadonlyMap<string, string>
     ...[...names].filter(([from, to]) => from !== to).map(([, to]) => disarmedNotice(to)),
     'Whatever was erased or shredded after this backup is readable again. Repeat those erasures; see docs/how-to/forget-a-person.md.',
     'Back up and then reset every projection that has read beyond these tokens. The node reports such projections in its log and health details when they connect.'
-  ]
-}
-
-function nextSteps(manifest: Manifest): string[] {
-  const { nodes, groups } = new BackedUpMetadata(manifest.admin).state
-  if (nodes.length === 1) return ['The node is restored. Start it.']
-  return [
-    'The node is restored. Start it, then register the other nodes with empty data directories. Keep the old ones, which may hold later events. The replication groups had these members:',
-    ...groups.map(
-      ({ name, members }) => `  ${name}: ${members.map(({ node, role }) => `${node}[${role}]`).join(',')}`
-    )
   ]
 }

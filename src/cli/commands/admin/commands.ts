@@ -3,6 +3,7 @@ import { append } from './append.js'
 import { applications, clients, deleteApplication, registerApplication, renewToken } from './applications.js'
 import { armContext } from './arm-context.js'
 import { cluster, status } from './cluster.js'
+import { confirmRestore } from './confirm-restore.js'
 import { contextCommands } from './contexts.js'
 import { erasures } from './erasures.js'
 import { metrics } from './metrics.js'
@@ -32,6 +33,7 @@ const GROUPS: Record<string, readonly AdminCommand[]> = {
     repair,
     quorumRecovery,
     recoveries,
+    confirmRestore,
     ...quarantineCommands,
     updateLicense
   ],

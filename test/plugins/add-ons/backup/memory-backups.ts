@@ -102,10 +102,15 @@ export class BackupVolume {
   }
 
   /** Restores a backup to the disk of a node that will bootstrap a new cluster. */
-  async restore(name: string, node: string, disk = new MemoryDisk()): Promise<MemoryDisk> {
+  async restore(
+    name: string,
+    node: string,
+    disk = new MemoryDisk(),
+    names?: Record<string, string>
+  ): Promise<MemoryDisk> {
     const ports = { grpcPort: 8124, httpPort: 8024, internalPort: 8224 }
     await restoreAsNewCluster({
-      ...(await this.restoreOptions(name, disk)),
+      ...(await this.restoreOptions(name, disk, names)),
       store: disk.store.attach(),
       node: { name: node, host: 'localhost', internalHost: node, ...ports, tags: {}, disk: 0 },
       randomId: () => `restored-${node}`
