@@ -268,7 +268,8 @@ t.test("a predecessor's backups", async t => {
     for (let i = 0; i < 100; i++) nodes.randomId()
     const unrelated = await nodes.start('a')
     await unrelated.administration.initialise([])
-    for (let i = 0; i < 50; i++) await unrelated.administration.updateContext('_admin', { n: String(i) })
+    for (let i = 0; i < 50; i++)
+      await unrelated.administration.createGroup(`group${i}`, [{ node: 'a', role: 'PRIMARY' }])
     t.match(await create(bucket, unrelated, 1), {
       removed: { length: 0 },
       kept: { length: 0 }
