@@ -8,6 +8,7 @@ import { forwarding, joining, leaderShutdown } from './limits/cluster.js'
 import { conditions } from './limits/conditions.js'
 import { contexts, contextsStartup } from './limits/contexts.js'
 import { decisions } from './limits/decisions.js'
+import { disaster } from './limits/disaster.js'
 import { encryption } from './limits/encryption.js'
 import { dcbTransferRatio, importRate } from './limits/import.js'
 import { postgresImport } from './limits/import-postgres.js'
@@ -33,6 +34,7 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   backup,
   'backup-to-bucket': backupToBucket,
   bucket,
+  disaster,
   search,
   transformation,
   dashboards,

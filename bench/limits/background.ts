@@ -42,11 +42,15 @@ export function backup(run: Run): Promise<void> {
 
 export function backupToBucket(run: Run): Promise<void> {
   return withSystems([() => startSeaweedFs()], ([seaweed]) =>
-    withAppends(run, { events: 300_000, inFlight: 16, env: seaweed!.env }, async (myelin, load) => {
-      let round = 0
-      const task = () => backUp(myelin, { url: `s3://${BUCKET}/round-${round++}` })
-      run.atMost('p99 ratio', await ratioDuring(run, load, 'a backup', 'p99Ms', task), 1.5)
-    })
+    withAppends(
+      run,
+      { events: 300_000, inFlight: 16, env: { ...seaweed!.env, MYELIN_BACKUP_KEY: 'k'.repeat(32) } },
+      async (myelin, load) => {
+        let round = 0
+        const task = () => backUp(myelin, { url: `s3://${BUCKET}/round-${round++}` })
+        run.atMost('p99 ratio', await ratioDuring(run, load, 'a backup', 'p99Ms', task), 1.5)
+      }
+    )
   )
 }
 
