@@ -43,6 +43,7 @@ interface HarperfastStore {
 export const SHORT_KEY_BYTES_MAX = 4096
 /** Longer values, such as snapshots, may be cached, and would then pin a whole pool of small buffers. */
 const POOLED_BYTES_MAX = 96
+const REUSED_VIEW_BYTES_MAX = 256
 const OPEN_FILES_MAX = 1000
 const INFO_LOG_BYTES_MAX = 1024 * 1024
 
@@ -77,7 +78,13 @@ function allowLongKeys(store: HarperfastStore): void {
   store.keyBuffer = large
   store.db.setDefaultKeyBuffer(large)
   // Native reads use the whole view as the key; native writes use `start` and `end`.
-  store.encodeKey = key => Object.assign(large.subarray(0, key.copy(large)), { start: 0, end: key.length })
+  const viewOf = (length: number) => Object.assign(large.subarray(0, length), { start: 0, end: length })
+  // A new view for each key would cost more than writing the key does.
+  const views = Array.from({ length: REUSED_VIEW_BYTES_MAX + 1 }, (_, length) => viewOf(length))
+  store.encodeKey = key => {
+    large.set(key)
+    return views[key.length] ?? viewOf(key.length)
+  }
   store.readKey = (source, start, end) => copyOf(source === small ? large : source, start, end)
 }
 

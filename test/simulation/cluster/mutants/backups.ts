@@ -8,7 +8,7 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
   {
     name: 'backup-hides-unreadable',
     description: 'a backup is reported as current although it omits a context whose events it could not read',
-    patches: [{ file: WRITER, find: 'gaps.set(context, ', replace: 'void (context, ' }],
+    patches: [{ file: WRITER, find: 'gaps.set(name, ', replace: 'void (name, ' }],
     invariant: 'current backup',
     with: ['backups', 'tiering', 'bitFlips', 'partition'],
     isExclusive: true,
@@ -135,7 +135,7 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
     description: '--keep relies on other backups without verifying them',
     patches: [
       {
-        file: 'plugins/add-ons/backup/create/prune',
+        file: 'plugins/add-ons/backup/create/prune-checks',
         find: '!this.#isIntact.get(identity)',
         replace: 'false'
       }
