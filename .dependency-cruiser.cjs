@@ -20,6 +20,7 @@ const clusterLayers = [
   'repair',
   'membership',
   'recovery',
+  'switch-over',
   'health'
 ]
 // Each layer of a directory may import only the layers before it. The directory's top-level files may import any of them.

@@ -71,7 +71,8 @@ function disarmedCopy(context: string): Problem {
     isClusterWide: true,
     title: `Context ${context} is a disarmed copy`,
     meaning: 'It publishes no scheduled events, and its plugins, such as a webhook, send nothing',
-    remedy: 'Delete it when you no longer need it. If it has replaced its source, arm it',
+    remedy:
+      'Delete it when you no longer need it. To put it in the place of another context, use "myelin switch-context". If no other context does its work, arm it',
     command: ['arm-context', '-c', context],
     isCommandOptional: true
   }

@@ -24,6 +24,8 @@ export class ClientPlacement implements ServingNodesProvider {
   #served: ReadonlySet<string> = new Set()
   /** The subset of `#served` whose clients this node is handing over. */
   #departed: ReadonlySet<string> = new Set()
+  /** The contexts that have taken part in a switch-over, each with its id and name revision. */
+  #switched: ReadonlyMap<string, string> = new Map()
   readonly #departures: Departures
 
   constructor(
@@ -110,9 +112,18 @@ export class ClientPlacement implements ServingNodesProvider {
     const names = new Set([...served, ...departed].map(({ name }) => name))
     // A node that has been unregistered no longer knows the contexts that it was leaving.
     const isElsewhere = (name: string) => metadata.find(name) !== undefined || this.#departed.has(name)
+    const switched = new Map(
+      metadata.contexts.flatMap(({ name, contextId, nameRevision }) =>
+        nameRevision === undefined ? [] : [[name, `${contextId}/${nameRevision}`] as const]
+      )
+    )
+    // Subscription queries and the reports of event processors must not outlast the events that they are based on.
+    const hasOtherEvents = (name: string) =>
+      switched.has(name) && switched.get(name) !== this.#switched.get(name)
     for (const name of this.#served)
-      if (!names.has(name)) this.messaging.closeContext(name, isElsewhere(name))
+      if (!names.has(name) || hasOtherEvents(name)) this.messaging.closeContext(name, isElsewhere(name))
     this.#served = names
+    this.#switched = switched
     this.#departed = new Set(departed.map(({ name }) => name))
   }
 }

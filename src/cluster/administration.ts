@@ -1,3 +1,4 @@
+import type { SwitchOverReport } from '../api/index.js'
 import { LeaderChanges, type PinnedLeader } from '../consensus/index.js'
 import { formatList, Mutex, token } from '../kernel/index.js'
 import { type CallRights, ServerError } from '../wire/index.js'
@@ -11,7 +12,11 @@ import type { ReplicaStatus } from './health/replication-monitor.js'
 import type { HealthReport } from './health/report.js'
 import type { JoinOptions } from './membership/joiner.js'
 import type { ClusterTemplate, MetadataChange } from './metadata/change.js'
-import { checkProperties, FAILURE_TOLERANCE_PROPERTY } from './metadata/context-properties.js'
+import {
+  checkProperties,
+  FAILURE_TOLERANCE_PROPERTY,
+  withoutDeletion
+} from './metadata/context-properties.js'
 import { requireNode } from './metadata/members.js'
 import { ADMIN_CONTEXT, checkName } from './metadata/names.js'
 import type { NodeInfo } from './metadata/node-info.js'
@@ -22,6 +27,7 @@ import {
   type NodeAndRole,
   toNodeInfo
 } from './metadata/records.js'
+import type { SwitchOverRequest } from './switch-over/coordinator.js'
 
 /** The status of a membership change that has been accepted but has not yet taken effect everywhere. */
 export interface PendingChangeStatus {
@@ -263,17 +269,22 @@ export class ClusterAdministration {
     return this.#submit({ kind: 'removeMember', group, node, atMs: this.#now(), ...preserveField(removal) })
   }
 
-  /** Creates a context. If an event store was preserved under the same name, the new context starts with its events. */
+  /**
+   * Creates a context. If an event store was preserved under the same name, the new context starts with its events. A recovered copy gets
+   * the properties of its source, except for deletion by age, and joins its replication group unless the request names members.
+   */
   async createContext(request: CreateContextOptions): Promise<void> {
     const { context, replicationGroup, roles = [], metaData = {}, dcbContext } = request
     this.#requireAdminNode()
     checkName(context)
-    const stores = await this.#cluster.storeSelector.fieldsFor(context, dcbContext === true)
+    const { source, ...stores } = await this.#cluster.storeSelector.fieldsFor(context, dcbContext === true)
+    const running = source && this.#cluster.admin.metadata.find(source.name)
+    const inheritedGroup = roles.length === 0 ? running?.replicationGroup : undefined
     return this.#submit({
       kind: 'createContext',
       name: context,
-      replicationGroup: replicationGroup ?? context,
-      metaData,
+      replicationGroup: replicationGroup ?? inheritedGroup ?? context,
+      metaData: { ...withoutDeletion(source?.properties ?? {}), ...metaData },
       ...(dcbContext && { dcb: true }),
       ...stores,
       roles: this.#withSoleNode(roles),
@@ -295,6 +306,12 @@ export class ClusterAdministration {
 
   deleteContext(name: string, removal?: RemovalOptions): Promise<void> {
     return this.#submit({ kind: 'deleteContext', name, ...preserveField(removal) })
+  }
+
+  /** See `SwitchOverCoordinator.run`. */
+  async switchContext(request: SwitchOverRequest): Promise<SwitchOverReport> {
+    this.#requireAdminNode()
+    return this.#cluster.switchOvers.run(request)
   }
 
   /** Deletes all events and snapshots of a context. Handlers stay connected. */

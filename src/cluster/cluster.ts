@@ -51,6 +51,8 @@ import { MetadataWriter } from './routing/metadata-writer.js'
 import { NodeReports } from './routing/node-reports.js'
 import type { ClusterView } from './routing/read-checks.js'
 import { ClusterRpc, type ContextFailure, type HttpEndpoint, type ProblemReport } from './rpc/protocol.js'
+import { SwitchOverCoordinator } from './switch-over/coordinator.js'
+import { SwitchOverReconciler } from './switch-over/reconciler.js'
 import { RetentionManager } from './tiering/retention-manager.js'
 
 const POLL_MS = 1000
@@ -91,6 +93,7 @@ export class Cluster {
   readonly bootstrapGuard: BootstrapGuard
   readonly quarantine: QuarantineManager
   readonly quorumRecovery: QuorumRecovery
+  readonly switchOvers: SwitchOverCoordinator
   /** All RPCs that other nodes can call on this node. */
   readonly service: NodeService
   readonly storeSelector: InitialStoreSelector
@@ -236,9 +239,14 @@ export class Cluster {
       reopenAlone: decision => this.#reopenAlone(decision)
     })
 
+    this.switchOvers = new SwitchOverCoordinator({ ...common, changes, reports })
+    const switchOverReconciler = new SwitchOverReconciler({ ...common, changes })
+    this.onChange(() => switchOverReconciler.wake())
+
     this.replicaManager = {
       quotaOf: context => storageQuotaBytes(metadata().find(context)?.metaData),
       receiptLimitsOf: context => receiptLimits(metadata().find(context)?.metaData),
+      renamedDirectories: () => metadata().snapshot().renamedDirectories ?? [],
       writeSuspension: () => this.bootstrapGuard.writeSuspension,
       lacksPlugins: ({ contextId }) => reports.plugins.lacks(node, contextId),
       readOffloaded: (context, read) => this.retention.reads.read(context, read),
@@ -263,10 +271,13 @@ export class Cluster {
       notJoined: () => this.notJoined,
       disk: () => this.options.describe().disk
     })
-    this.service = { methods: [service, this.retention, this.repair].flatMap(({ methods }) => methods) }
+    this.service = {
+      methods: [service, this.retention, this.repair, this.switchOvers].flatMap(({ methods }) => methods)
+    }
     this.#running = [
       this.rejoiner,
       reconciler,
+      switchOverReconciler,
       this.retention,
       this.repair,
       this.#local,

@@ -20,6 +20,7 @@ import { snapshotFeature } from './features/snapshots/snapshot-feature.js'
 import type { SnapshotOptions } from './features/snapshots/snapshot-state.js'
 import { streamFeature } from './features/streams/stream-feature.js'
 import { DEFAULT_STREAM_OPTIONS, type StreamOptions } from './features/streams/stream-options.js'
+import { switchOverFeature } from './features/switch-over/switch-over-feature.js'
 import { withFormerName } from './features/transformations/erasure-trace.js'
 import { transformationFeature } from './features/transformations/transformation-feature.js'
 import { EventStore } from './replica/event-store.js'
@@ -54,6 +55,7 @@ export function builtInFeatures(options: FeatureOptions) {
   const aggregates = configureFeature(aggregateFeature, { conversion, retention, dcb })
   const snapshots = configureFeature(snapshotFeature, { dcb, aggregates, options })
   const schedules = configureFeature(scheduleFeature, { dcb, aggregates, options })
+  const switchOver = configureFeature(switchOverFeature, { schedules, plugins, transformations })
   // Checkpoints, manifests and recovered copies store the features in this order. Add a new one at the end.
   return {
     conversion,
@@ -67,7 +69,8 @@ export function builtInFeatures(options: FeatureOptions) {
     deletion,
     keyedSnapshots,
     plugins,
-    receipts
+    receipts,
+    switchOver
   }
 }
 

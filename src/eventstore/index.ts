@@ -27,6 +27,7 @@ export {
 export type { CheckpointCut, GroupCheckpoint } from './core/checkpointer.js'
 export type { OperationStats } from './core/context-stats.js'
 export type { ContextStore } from './core/context-store.js'
+export type { RenamedDirectory } from './core/event-store-options.js'
 export { type ContextDefinition, type ReceiptLimits, ReplicaManager } from './core/event-store-options.js'
 export type { AppendResult, Propose } from './core/feature.js'
 export {
@@ -91,6 +92,8 @@ export {
 export type { StreamCaller } from './features/streams/stream-ownership.js'
 export type { StreamRecord } from './features/streams/stream-record.js'
 export type { PersistentStreamSummary } from './features/streams/stream-summary.js'
+export { typesOf } from './features/streams/type-filter.js'
+export { switchOverFeature } from './features/switch-over/switch-over-feature.js'
 export { ERASURE_FEATURE_VERSION, type Erasure } from './features/transformations/erasure.js'
 export {
   type ErasureTrace,

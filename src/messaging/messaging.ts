@@ -118,6 +118,7 @@ export class Messaging {
   readonly placement: ClientPlacement
   readonly balancer: ClientBalancer
   readonly #moves: ClientMover
+  readonly #segmentHistory: ProcessorReports['history']
   /** Advances the sliding latency windows; see `DurationWindow`. */
   readonly #windows: Timer
   /** Known from `start` on. */
@@ -158,6 +159,7 @@ export class Messaging {
       clients.quota,
       async processor => (await this.progressSources.history(processor)).nodes
     )
+    this.#segmentHistory = processors.history
     this.platform = new Platform(options.heartbeat, {
       clock,
       clients,
@@ -258,6 +260,8 @@ export class Messaging {
     this.commands.closeContext(context, end)
     this.queries.closeContext(context, end)
     this.platform.closeContext(context, end)
+    this.#segmentHistory.forget(context)
+    this.absent.forget(context)
   }
 
   /** Completes the work in progress and moves clients to other nodes, within `timeoutMs`. Call before `stop`; see `drainNode`. */

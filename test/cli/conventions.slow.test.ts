@@ -58,6 +58,7 @@ const DESTRUCTIVE = [
   'repair -c default --accept-loss',
   'set-node-role -n x -r MESSAGING_ONLY',
   'shred ada',
+  'switch-context -c default --to recovered',
   ...['arm', 'disarm', 'cancel x'].map(action => `schedules ${action}`),
   ...['skip x', 'discard x', 'reset x --to 1h', 'delete x'].map(action => `streams ${action}`)
 ]

@@ -138,8 +138,8 @@ t.test('opens a feature after those that it uses, wherever it is in the list', a
 
 t.test('a checkpoint has the fields of release 0.5, in the same order', async t => {
   const { leader } = await leaderWithBookmarks()
-  const { aggregateEvents, deletion, bookmarks: _, ...stored } = leader.store.state.save()
-  t.strictSame([aggregateEvents, deletion], [undefined, undefined])
+  const { aggregateEvents, deletion, switchOver, bookmarks: _, ...stored } = leader.store.state.save()
+  t.strictSame([aggregateEvents, deletion, switchOver], [undefined, undefined, undefined])
   t.equal(
     Object.keys(stored).join(' '),
     'segments aggregates snapshots schedules streams transformations dcb retention keyedSnapshots plugins receipts keySpace'

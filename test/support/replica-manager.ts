@@ -6,6 +6,7 @@ export function loneReplicaManager(): ReplicaManager {
   return {
     quotaOf: () => undefined,
     receiptLimitsOf: () => DEFAULT_RECEIPT_LIMITS,
+    renamedDirectories: () => [],
     writeSuspension: () => undefined,
     lacksPlugins: () => false,
     readOffloaded: () => Promise.reject(new Error('no other node has the offloaded events')),

@@ -291,6 +291,24 @@ export const GATED_FEATURES: readonly GatedFeature[] = [
     refused: /cannot be kept disarmed yet.*Nothing was changed/
   },
   {
+    name: 'switching over to a copy',
+    since: '1.0.0',
+    async attempt(server, round) {
+      const [context, copy] = [`switched-${round}`, `switched-copy-${round}`]
+      const run = (command: string) => runInProcess([...command.split(' '), '-S', server.url])
+      const roles = ['node-1', 'node-2', 'node-3'].map(node => ({ node, role: 'PRIMARY' }))
+      await createContext(server, context, { roles })
+      await withClient(server, context, ({ events }) => events.append([{ type: 'Plain' }]))
+      const recovery = await run(`recover-context -c ${context} --into ${copy}`)
+      if (recovery.exitCode !== 0 && !recovery.errors.includes('already')) return recovery.errors
+      await createContext(server, copy)
+      const { output, errors } = await run(`switch-context -c ${context} --to ${copy} --yes`)
+      return output + errors
+    },
+    accepted: /now has the events of/,
+    refused: /Nothing was changed.*(beginSwitchOver.*upgrade .*node-3|earlier release)/
+  },
+  {
     name: 'appending with an idempotency key',
     since: '0.5.0',
     async attempt(server, round) {

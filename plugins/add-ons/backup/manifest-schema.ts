@@ -51,6 +51,8 @@ const ClusterMetadata = Type.Object({
       replicationGroup: Text,
       metaData: TextMap,
       dcb: Optional(Flag),
+      nameRevision: Optional(Id),
+      switched: Optional(Type.Object({ from: Text, keptAs: Text })),
       balanced: Optional(Type.Array(Type.Object({ name: Text, tokenStoreIdentifier: Text }))),
       processors: Optional(
         Type.Array(
@@ -96,6 +98,7 @@ const ClusterMetadata = Type.Object({
       })
     )
   ),
+  renamedDirectories: Optional(Type.Array(Type.Object({ directory: Text, name: Text, generation: Id }))),
   generations: Type.Object({})
 })
 

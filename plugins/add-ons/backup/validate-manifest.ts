@@ -65,7 +65,10 @@ function* findInconsistencies({ admin, contexts }: Manifest): Generator<string> 
       yield `${quote(name)} is not a valid name for a replication group`
   for (const { name, directory, contextId, group, replicationGroup } of state.contexts) {
     if (!isValidName(name)) yield `${quote(name)} is not a valid name for a context`
-    if (!isDirectoryOf(name, directory))
+    // A context keeps its directory in a switch-over.
+    const isRenamed = state.renamedDirectories?.some(renamed => renamed.directory === directory)
+    const namedAfter = isRenamed ? /^(?:context\.(?=[a-z]))?([^.]*)/i.exec(directory)![1]! : name
+    if (!isDirectoryOf(isValidName(namedAfter) ? namedAfter : name, directory))
       yield `the path ${quote(directory)} is not a directory of context ${name}`
     if (Math.max(contextId, group) >= state.nextId) yield `context ${name} has an id that was never assigned`
     if (replicationGroup === ADMIN_CONTEXT || !groups.has(replicationGroup))

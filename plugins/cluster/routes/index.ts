@@ -14,6 +14,7 @@ import { raftRoutes } from './raft-routes.js'
 import { recoveryRoutes } from './recovery-routes.js'
 import { scrubRoutes } from './scrub-routes.js'
 import { statusRoute } from './status-route.js'
+import { switchOverRoute } from './switch-over-route.js'
 
 const PREFIX = 'axoniq.axonserver'
 
@@ -46,6 +47,7 @@ export const ROUTES_BINDING = contribute(
       }),
       ...clusterRoutes(administration, access),
       ...contextRoutes(administration, { developmentMode }),
+      switchOverRoute(administration, messaging),
       statusRoute({ messaging, eventStore }, () => administration.contexts().map(({ context }) => context)),
       ...localTokenRoutes(eventStore),
       ...groupRoutes(administration),

@@ -3,6 +3,7 @@ import {
   isTagged,
   pluginFeature,
   scheduleFeature,
+  switchOverFeature,
   withoutFormatByte
 } from '../../../src/eventstore/index.js'
 import { parseList, yieldToEventLoop } from '../../../src/kernel/index.js'
@@ -117,7 +118,10 @@ export function schedulesService(eventStore: EventStore, options: EventServiceOp
   }
 
   async function armCopy(_: Buffer, call: ServerCall): Promise<Buffer> {
-    await schedules(call).setMode(SchedulerMode.ARMED, true)
+    const store = eventStore.get(call.context)
+    // The entry of `setMode` names the context, but the replicas of a renamed one may not all have its new name yet.
+    if (store.options.nameRevision) await store.feature(switchOverFeature).arm()
+    else await schedules(call).setMode(SchedulerMode.ARMED, true)
     return EMPTY
   }
 

@@ -6,7 +6,8 @@ import {
   type StreamStatus as Status,
   type StreamApi,
   type StreamCaller,
-  streamFeature
+  streamFeature,
+  transformationFeature
 } from '../../../src/eventstore/index.js'
 import { withTimeout } from '../../../src/kernel/index.js'
 import {
@@ -130,6 +131,7 @@ export function streamService(
         const progress = await streamsOf(call).progress(streamId, marker)
         return encodeMessage(GetProgressResponse, {
           ...progress,
+          formerNames: formerNamesOf(eventStore.get(call.context)),
           segments: errorsFor(call, progress.segments),
           skipped: errorsFor(call, progress.skipped)
         })
@@ -358,4 +360,10 @@ export class OpenStreamCall implements StreamListener {
     if (error === undefined) this.call.end()
     else this.call.fail(error)
   }
+}
+
+function formerNamesOf(store: ContextStore): string[] {
+  const { formerNames = [] } = store.feature(transformationFeature).progress.saved
+  const { switched } = store.options
+  return switched === undefined ? [...formerNames] : [...formerNames, switched.from]
 }

@@ -79,7 +79,7 @@ export class ProjectionRunner extends SubscriptionRunner {
 
   async #consume(signal: AbortSignal, onOpen: () => void): Promise<void> {
     const found = await this.#inspect(signal)
-    const { storeId } = found.checkpoint ?? (await this.#setUp(found.history))
+    const { storeId } = found.checkpoint ?? (await this.#setUp(found.history, found.progress.formerNames))
     this.#storeId = storeId
     const seek = async (segment: number) => {
       const { progress, checkpoint } = await this.#inspect(signal)
@@ -92,7 +92,8 @@ export class ProjectionRunner extends SubscriptionRunner {
     await subscribed
   }
 
-  async #setUp(history: string): Promise<Checkpoint> {
+  async #setUp(history: string, formerNames: readonly string[]): Promise<Checkpoint> {
+    for (const source of formerNames) if (source !== this.context) await this.#refuseTablesOf(source)
     if (this.#storeId !== '') await this.#proveTablesNew()
     return this.#store.transaction(async transaction => {
       await this.#store.prepare(transaction)
@@ -105,6 +106,16 @@ export class ProjectionRunner extends SubscriptionRunner {
       await this.#store.write(transaction, this.#key, JSON.stringify(checkpoint))
       return checkpoint
     })
+  }
+
+  /** A copy starts with the events of its source, which would be applied a second time. */
+  async #refuseTablesOf(source: string): Promise<void> {
+    const { name } = this.definition
+    if ((await this.#store.read(`${source}/${name}`)) === undefined) return
+    throw new MyelinError(
+      'AXONIQ-2311',
+      `${this.#key} cannot start, because this database has ${name} for context ${source}, whose events ${this.context} shares. Raise its version, or use another database or schema. To replace a context with its copy, run "myelin switch-context", and keep the name in the application`
+    )
   }
 
   /**

@@ -279,9 +279,9 @@ export const PROBLEM_KINDS = {
   },
   copyDisarmed: {
     meaning:
-      'A context was recovered or restored under a new name, and is still [disarmed](copies.md#disarmed-copies). It publishes no scheduled events, and its plugins, such as a webhook, send nothing.',
+      'A context was recovered or restored under a new name, or was replaced in a switch-over, and is [disarmed](copies.md#disarmed-copies). It publishes no scheduled events, and its plugins, such as a webhook, send nothing.',
     remedy:
-      'Delete the copy when you no longer need it. If it has replaced its source, run `myelin arm-context`.'
+      'Delete the copy when you no longer need it. To put it in the place of another context, run `myelin switch-context`. If no other context does its work, run `myelin arm-context`.'
   },
   schedulesDisarmed: {
     meaning:

@@ -15,6 +15,7 @@ import {
 } from './records.js'
 import { toRecoveredContext } from './recovery-changes.js'
 import { CHANGE_SCHEMA, newestFeatureVersion } from './schema.js'
+import { withoutSwitchOver } from './switch-over-changes.js'
 
 /** The single-node cluster that a backup is restored into. */
 export interface RestoreTarget {
@@ -67,7 +68,7 @@ export class BackedUpMetadata {
         .filter(({ name }) => name !== ADMIN_CONTEXT)
         .map(({ preserving: _, ...group }) => ({ ...group, revision: 0 })),
       contexts: state.contexts.map(({ founders: _, firstStore: _store, ...context }) => ({
-        ...toRecoveredContext(context),
+        ...toRecoveredContext(withoutSwitchOver(context)),
         settled: 0
       }))
     }

@@ -35,6 +35,12 @@ interface Deletion {
   readonly isRecorded?: true
 }
 
+/** Identifies a context for as long as it keeps its name. A change that has an earlier revision is outdated. */
+interface Naming {
+  readonly contextId: number
+  readonly nameRevision: number
+}
+
 /** A change to the cluster metadata. It is stored as JSON in the `_admin` log, and every later release must be able to read it. */
 export type MetadataChange =
   | {
@@ -124,6 +130,17 @@ export type MetadataChange =
   | { readonly kind: 'convertContext'; readonly name: string }
   /** Replaces a context with an empty one, which gets `uid`. */
   | ({ readonly kind: 'purgeContext'; readonly uid?: string } & Deletion)
+  /** Orders a switch-over from this context to its copy. The next two kinds follow by reconciliation. */
+  | ({
+      readonly kind: 'beginSwitchOver'
+      readonly copyId: number
+      readonly keepAs: string
+      readonly arms: boolean
+    } & Naming)
+  /** Reports that the source has been retired, and gives both contexts their new names. */
+  | ({ readonly kind: 'exchangeNames' } & Naming)
+  /** Reports that the context has taken over. */
+  | ({ readonly kind: 'finishSwitchOver' } & Naming)
   | {
       readonly kind: 'balanceProcessor'
       readonly context: string

@@ -36,6 +36,7 @@ import {
   type RecoveryRecord
 } from './records.js'
 import { recoverContexts } from './recovery-changes.js'
+import { beginSwitchOver, exchangeNames, finishSwitchOver } from './switch-over-changes.js'
 import { applyTemplate, assignPlannedRoles } from './template-changes.js'
 
 const NO_GROUP: GroupRecord = { name: '', members: [], revision: 0, changedAtMs: 0, isImplicit: false }
@@ -181,6 +182,7 @@ export class ClusterMetadata {
    * files, so the same id may have been assigned twice.
    */
   hasEverHad(name: string, directory?: string): boolean {
+    if (this.#state.renamedDirectories?.some(renamed => renamed.directory === directory)) return true
     const generations = Object.hasOwn(this.#state.generations, name) ? this.#state.generations[name]! : 0
     const generation = Number(/\.(\d+)$/.exec(directory ?? '')?.[1] ?? 1)
     return generation <= generations
@@ -299,6 +301,12 @@ function applyChange(state: MetadataState, change: MetadataChange): MetadataStat
       return pruneRemovedNodes(deleteContext(state, change))
     case 'purgeContext':
       return pruneRemovedNodes(purgeContext(state, change))
+    case 'beginSwitchOver':
+      return beginSwitchOver(state, change)
+    case 'exchangeNames':
+      return exchangeNames(state, change)
+    case 'finishSwitchOver':
+      return finishSwitchOver(state, change)
     case 'saveProcessors':
       return saveProcessors(state, change)
     case 'forgetProcessor':

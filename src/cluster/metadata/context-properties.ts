@@ -223,6 +223,11 @@ export function enablesDeletion(properties: Properties): boolean {
   )
 }
 
+/** Returns the properties for a copy whose events may be old, or which is kept for its events. Deletion by age could remove them at once. */
+export function withoutDeletion({ [DELETES_LAST_COPY_PROPERTY]: _, ...properties }: Properties): Properties {
+  return properties
+}
+
 /** Checks the deletion settings regardless of member roles, because the last SECONDARY can be removed at any time. */
 function deletionConfigError(properties: Properties): string | undefined {
   if (!enablesDeletion(properties)) return undefined

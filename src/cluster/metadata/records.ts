@@ -1,6 +1,6 @@
 import type { AccessState } from '../../access/index.js'
 import type { GroupRole, Member } from '../../consensus/index.js'
-import type { ContextPlugins } from '../../eventstore/index.js'
+import type { ContextPlugins, RenamedDirectory } from '../../eventstore/index.js'
 import type { KnownProcessor } from '../../messaging/index.js'
 import type { PeerAddress } from '../../peers/index.js'
 import type { NodeInfo } from './node-info.js'
@@ -63,7 +63,7 @@ export interface ContextRecord {
   readonly name: string
   /** Unique within the cluster, even among contexts with the same name. Only a rollback of the metadata can reissue it. */
   readonly contextId: number
-  /** A random id, which not even a rollback reissues. Absent if the context was created before feature version 4. */
+  /** A random id, which not even a rollback reissues. Older contexts have none, or the name that they had until a switch-over. */
   readonly uid?: string | undefined
   /** The number of the context's Raft group. Each context has its own. */
   readonly group: number
@@ -87,7 +87,20 @@ export interface ContextRecord {
   readonly processors?: readonly KnownProcessor[]
   /** Absent until a plugin is first registered for the context. */
   readonly plugins?: ContextPlugins
+  /** Increases with each switch-over that the context takes part in. */
+  readonly nameRevision?: number
+  /** Set while the context has a step of a switch-over to take. */
+  readonly switchOver?: SwitchOverStep
+  /** Set if the context has its name from a switch-over: the name that it had before, and the one that its source was given. */
+  readonly switched?: { readonly from: string; readonly keptAs: string }
 }
+
+/** The next step of a switch-over (ADR 78). `arms` is false if the source was a disarmed copy itself. */
+export type SwitchOverStep =
+  /** The source gives up its name, for the context with the id `copyId`. */
+  | { readonly kind: 'retire'; readonly copyId: number; readonly keepAs: string; readonly arms: boolean }
+  /** The context has got the name, and starts to serve it. */
+  | { readonly kind: 'takeOver'; readonly arms: boolean }
 
 /** The fields of a context that its creator chooses. */
 export type ContextSettings = Pick<ContextRecord, 'name' | 'replicationGroup' | 'metaData' | 'dcb'>
@@ -177,6 +190,8 @@ export interface MetadataState {
   readonly preservedMembers?: readonly { readonly contextId: number; readonly members: readonly number[] }[]
   /** The most recent quorum-loss recoveries, oldest first. */
   readonly recoveries?: readonly RecoveryRecord[]
+  /** The directories that are not named after their contexts. Never pruned, because a preserved store may stay in one. */
+  readonly renamedDirectories?: readonly RenamedDirectory[]
   /** Counts how many contexts have ever had each name, so that a recreated context gets a new directory. */
   readonly generations: Readonly<Record<string, number>>
 }

@@ -1,6 +1,6 @@
 import { ServerError } from '../../wire/index.js'
 import type { MetadataChangeOf } from './change.js'
-import { DELETES_LAST_COPY_PROPERTY } from './context-properties.js'
+import { withoutDeletion } from './context-properties.js'
 import { findGroup, replaceItem, requireNode, sortedByName, withNewRevision } from './members.js'
 import type { ContextRecord, ContextRecovery, GroupRecord, MetadataState, RecoveryRecord } from './records.js'
 
@@ -59,8 +59,7 @@ export function isExcludedByRecovery(
  * otherwise remove the recovered events at once: the SECONDARY is gone, or the replica may be old.
  */
 export function toRecoveredContext({ continued: _, ...context }: ContextRecord): ContextRecord {
-  const { [DELETES_LAST_COPY_PROPERTY]: _deletes, ...metaData } = context.metaData
-  return { ...context, metaData }
+  return { ...context, metaData: withoutDeletion(context.metaData) }
 }
 
 /** Adds a recovery to the history. Beyond `RECOVERIES_MAX`, evicts the oldest recovery of the same kind (cluster or context). */

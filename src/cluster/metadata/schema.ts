@@ -100,6 +100,9 @@ export const CHANGE_SCHEMA: Since<MetadataChange> = {
   deleteContext: { kind: 1, name: 1, preserve: 2, isRecorded: 4 },
   purgeContext: { kind: 1, name: 1, uid: 4, isRecorded: 4 },
   convertContext: { kind: 2, name: 2 },
+  beginSwitchOver: { kind: 5, contextId: 5, nameRevision: 5, copyId: 5, keepAs: 5, arms: 5 },
+  exchangeNames: { kind: 5, contextId: 5, nameRevision: 5 },
+  finishSwitchOver: { kind: 5, contextId: 5, nameRevision: 5 },
   balanceProcessor: { kind: 2, context: 2, name: 2, tokenStoreIdentifier: 2, isBalanced: 2 },
   saveProcessors: {
     kind: 5,

@@ -1,6 +1,6 @@
 import assert from 'node:assert'
 import type { GroupFoundInLog, Member } from '../../consensus/index.js'
-import type { QuarantineReason } from '../../eventstore/index.js'
+import type { ContextDefinition, QuarantineReason } from '../../eventstore/index.js'
 import { DelayedTask, KeyedQueue, reasonOf, sleep } from '../../kernel/index.js'
 import type { ClusterDeps } from '../metadata/cluster-deps.js'
 import { ADMIN_GROUP } from '../metadata/names.js'
@@ -61,6 +61,8 @@ export class LocalReplicas {
   readonly #failures = new Map<number, Failure>()
   /** Keyed by context name, because a context must be closed before a new context can reuse its name. */
   readonly #queue = new KeyedQueue(CONCURRENCY, name => this.#reconcileName(name))
+  /** The ids of the contexts that are being reconciled. After a switch-over, the queues of two names may reach for the same one. */
+  readonly #busyIds = new Set<number>()
   readonly #busySinceMs = new Map<string, number>()
   #markDiscovered = () => {}
   /** Resolves when `discover` has finished. `removeAll` waits for it, because `_admin` starts first and may remove this node early. */
@@ -182,7 +184,7 @@ export class LocalReplicas {
   /** Runs one reconciliation pass over all contexts. Never rejects; errors are reported in `failures`. */
   async reconcile(): Promise<void> {
     if (!this.#isOpen || this.#isStopped) return
-    const { metadata, storeVerifier, clock } = this.options
+    const { metadata, eventStore, storeVerifier, clock } = this.options
     this.#claimDirectories()
     const names = new Set<string>()
     const missing: ContextRecord[] = []
@@ -193,6 +195,8 @@ export class LocalReplicas {
       const action = this.#plan(id)
       const record = metadata().findById(id)
       if (action.kind === 'create') missing.push(record!)
+      // The replica must not answer for the context that has taken its name, even while it waits for its turn to close.
+      if (action.kind === 'rename') eventStore.find(this.#replicas.get(id)!.openedAs!)?.giveUpName()
       const hasWork = action.kind !== 'keep' || record?.continued !== undefined || this.#needsConversion(id)
       if (hasWork ? !this.#isBackingOff(id, action) : this.#failures.has(id)) names.add(this.#nameOf(id))
     }
@@ -225,7 +229,11 @@ export class LocalReplicas {
     await this.#queue.idle()
     const records = metadata().contexts.filter(({ contextId }) => this.#replicas.has(contextId))
     await Promise.all(
-      records.map(record => eventStore.closeContext(record, () => consensus.stop(record.group)))
+      records.map(record =>
+        eventStore.closeContext(this.#replicas.get(record.contextId)!.openedAs ?? record, () =>
+          consensus.stop(record.group)
+        )
+      )
     )
     for (const { contextId } of records) this.#replicas.delete(contextId)
     this.#failures.clear()
@@ -260,8 +268,12 @@ export class LocalReplicas {
     return record ? { ...record, cluster: metadata.cluster } : this.#replicas.get(id)?.context
   }
 
+  /** Returns the name under which a context is reconciled. After a switch-over, that is its former name until it has released that. */
   #nameOf(id: number): string {
-    return (this.options.metadata().findById(id) ?? this.#replicas.get(id)?.context)?.name ?? UNNAMED + id
+    const replica = this.#replicas.get(id)
+    return (
+      (replica?.openedAs ?? this.options.metadata().findById(id) ?? replica?.context)?.name ?? UNNAMED + id
+    )
   }
 
   /** Returns this node's member id in a group. Tries the running group first and then the checkpoint. Undefined if neither has an id. */
@@ -288,12 +300,20 @@ export class LocalReplicas {
     const former: number[] = []
     // Startup runs this for each of thousands of contexts, so do the cheap comparison first.
     const isUnnamed = name.startsWith(UNNAMED)
-    this.#replicas.forEach(({ context }, id) => {
-      if (context === undefined ? !isUnnamed : context.name !== name) return
-      if (metadata().findById(id) === undefined && this.#nameOf(id) === name) former.push(id)
-    })
     const live = metadata().find(name)?.contextId
-    for (const id of live === undefined ? former : [...former, live]) await this.#reconcileContext(id, name)
+    this.#replicas.forEach(({ openedAs, context }, id) => {
+      const known = openedAs ?? context
+      if (known === undefined ? !isUnnamed : known.name !== name) return
+      if (id !== live && this.#nameOf(id) === name) former.push(id)
+    })
+    for (const id of live === undefined ? former : [...former, live]) {
+      if (this.#nameOf(id) !== name || this.#busyIds.has(id)) continue
+      this.#busyIds.add(id)
+      await this.#reconcileContext(id, name)
+      this.#busyIds.delete(id)
+      const next = this.#nameOf(id)
+      if (next !== name && next !== UNNAMED + id) void this.#queue.run(next)
+    }
     this.#busySinceMs.delete(name)
   }
 
@@ -302,12 +322,12 @@ export class LocalReplicas {
     if (this.#isBackingOff(id, action)) return
     try {
       await this.#recoverIfChosen(id)
-      for (let steps = 1; this.#isOpen && !this.#isStopped; steps++) {
+      for (let steps = 1; this.#isOpen && !this.#isStopped && !this.#hasLeftName(id, name); steps++) {
         assert(steps <= STEPS_MAX, `reconciliation step "${action.kind}" had no effect`)
         action = this.#plan(id)
         if ((await this.#execute(id, action)) === 'wait') break
       }
-      if (this.#needsConversion(id)) {
+      if (this.#needsConversion(id) && this.#plan(id).kind !== 'rename') {
         await this.options.eventStore.convertContext(this.#contextOf(id)!)
         this.#replicas.get(id)!.isConverted = true
       }
@@ -321,6 +341,11 @@ export class LocalReplicas {
     }
   }
 
+  /** Returns whether a context now belongs to the queue of another name, which an earlier context may still have to release. */
+  #hasLeftName(id: number, name: string): boolean {
+    return ![name, UNNAMED + id].includes(this.#nameOf(id))
+  }
+
   /**
    * Updates the tracked member id of an orphaned replica that has failed to open. Its new id may already have been persisted. If the
    * replica were still tracked under its old id, it would be removed.
@@ -330,7 +355,12 @@ export class LocalReplicas {
     if (replica?.phase !== 'closed') return
     const member = this.#ownIdIn(id) ?? replica.member
     if (member !== replica.member)
-      this.#replicas.set(id, { context: replica.context, phase: 'closed', member })
+      this.#replicas.set(id, {
+        context: replica.context,
+        openedAs: replica.openedAs,
+        phase: 'closed',
+        member
+      })
   }
 
   async #recoverIfChosen(id: number): Promise<void> {
@@ -338,9 +368,9 @@ export class LocalReplicas {
     const record = sources.metadata.findById(id)
     if (record?.continued === undefined || sources.node !== 'member') return
     if (this.#plan(id).kind === 'open') await this.#execute(id, { kind: 'open' })
-    if (this.#plan(id).kind === 'close') return
+    if (['close', 'rename'].includes(this.#plan(id).kind)) return
     const labelled = { ...record, cluster: sources.metadata.cluster }
-    if (await this.options.recoverReplica(labelled, desiredMember(record, sources))) this.#markOpen(id)
+    if (await this.options.recoverReplica(labelled, desiredMember(record, sources))) this.#markOpen(labelled)
   }
 
   /** Executes one action. Resolves with `wait` if no further progress is possible for now. */
@@ -359,6 +389,8 @@ export class LocalReplicas {
         return this.#open(id, action.kind)
       case 'close':
         return this.#closeFailed(id)
+      case 'rename':
+        return this.#releaseName(id)
       case 'awaitDirectory':
         throw new Error(
           'the replica must be preserved or quarantined, but its directory is missing from the event storage. Mount the volume with the event files, and restart this node'
@@ -378,7 +410,7 @@ export class LocalReplicas {
     const definition = { ...record, ...(membership && { membership }) }
     if (!(await storeVerifier.isReady(definition, member))) return 'wait'
     await eventStore.createContext(definition)
-    this.#markOpen(id)
+    this.#markOpen(record)
     storeVerifier.created(record, member)
     created(record, member)
     // Start scripts and test containers wait for these lines, so their wording must not change.
@@ -392,6 +424,7 @@ export class LocalReplicas {
     const sources = this.#sources()
     const record = { ...sources.metadata.findById(id)!, cluster: sources.metadata.cluster }
     const member = desiredMember(record, sources)
+    this.#replicas.get(id)!.openedAs = record
     if (how === 'open') {
       // Until the first checkpoint, node names come from the log. Override them, because a standalone node may have been renamed since.
       const membership = member && sources.metadata.nodes.length === 1 && initialMembership(record, member)
@@ -404,28 +437,54 @@ export class LocalReplicas {
       const reason = await orphans.openAsSuccessor(record, member!)
       if (reason !== undefined) return void (await this.#remove(id, { kind: 'quarantine', reason }))
     }
-    this.#markOpen(id)
+    this.#markOpen(record)
     return undefined
+  }
+
+  async #releaseName(id: number): Promise<undefined> {
+    const { eventStore, consensus } = this.options
+    const replica = this.#replicas.get(id)!
+    const former = replica.openedAs!
+    if (replica.phase === 'open') {
+      eventStore.find(former)?.giveUpName()
+      await this.#close(former, () => consensus.stop(id))
+    }
+    replica.openedAs = undefined
+    replica.context = this.#contextOf(id)
+    eventStore.unavailable.rename(former, this.#nameOf(id))
+    return undefined
+  }
+
+  async #close(context: ContextDefinition, stopGroup: () => Promise<void>): Promise<void> {
+    const { eventStore, consensus } = this.options
+    const { group } = context
+    await eventStore.closeContext(context, async () => {
+      await stopGroup()
+      // An I/O error may have struck after a received snapshot was checkpointed but before the log was reset.
+      const newest = eventStore.checkpointer.newest(group)
+      if (newest !== undefined) consensus.checkpointed(group, newest.position)
+    })
+    this.#replicas.get(group)!.phase = 'closed'
   }
 
   /** Closes a failed replica. If the next step is to reopen it, rejects after closing, so that the reopening waits for the next retry. */
   async #closeFailed(id: number): Promise<undefined> {
     const { eventStore, consensus } = this.options
     const context = this.#contextOf(id)!
-    await eventStore.closeContext(context, async () => {
-      await consensus.transferAndStop(id)
-      // The I/O error may have struck after a received snapshot was checkpointed but before the log was reset.
-      const newest = eventStore.checkpointer.newest(id)
-      if (newest !== undefined) consensus.checkpointed(id, newest.position)
-    })
-    this.#replicas.get(id)!.phase = 'closed'
+    await this.#close(context, () => consensus.transferAndStop(id))
     if (this.#plan(id).kind === 'open')
       throw new Error(eventStore.unavailable.list('failed').get(context.name))
     return undefined
   }
 
-  #markOpen(id: number): void {
-    this.#replicas.set(id, { context: this.#contextOf(id), phase: 'open', member: this.#ownIdIn(id) })
+  #markOpen(openedAs: ContextDefinition): void {
+    const id = openedAs.contextId
+    this.#replicas.set(id, {
+      context: this.#contextOf(id),
+      openedAs,
+      phase: 'open',
+      member: this.#ownIdIn(id)
+    })
   }
 
   async #remove(id: number, action: ReplicaAction & { readonly reason?: QuarantineReason }): Promise<void> {

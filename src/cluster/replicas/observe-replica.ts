@@ -23,6 +23,8 @@ export interface TrackedReplica {
   context: LastKnownContextDefinition | undefined
   phase: 'files' | 'closed' | 'open' | 'removing'
   member: number | undefined
+  /** The definition with which the event store was last asked to open the replica. The event store knows it by that name. */
+  openedAs?: ContextDefinition | undefined
   /** Describes the corruption in the replica's log, if any. */
   corruption?: string | undefined
   isRemovedByGroup?: boolean
@@ -51,6 +53,11 @@ export function desiredMember(
   { metadata, ownName }: Pick<ReplicaObservationSources, 'metadata' | 'ownName'>
 ): Member | undefined {
   return metadata.membersOf(record).find(({ node, role }) => node === ownName && storesEvents(role))
+}
+
+/** Returns whether the event store knows a replica by a name that a switch-over has ended. */
+function isRenamed({ openedAs, context }: TrackedReplica, record: ContextRecord | undefined): boolean {
+  return openedAs !== undefined && openedAs.nameRevision !== (record ?? context)?.nameRevision
 }
 
 /** Collects the input of `planReplica` for one context. */
@@ -89,6 +96,7 @@ export function observeReplica(
   const local: LocalReplicaState = {
     state: isOrphaned ? 'orphaned' : replica.phase,
     hasFailed: context !== undefined && eventStore.hasFailed(context),
+    isRenamed: isRenamed(replica, record),
     member: replica.member,
     isMemberKnown: replica.member === undefined || metadata.hasAssignedId(replica.member),
     hasDirectory: context !== undefined,

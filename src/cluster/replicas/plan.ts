@@ -31,6 +31,8 @@ export interface LocalReplicaState {
   readonly state: 'open' | 'closed' | 'orphaned' | 'removing' | 'files'
   /** Whether an I/O error in the replica's directory has stopped it, and it has not been reopened since. */
   readonly hasFailed: boolean
+  /** Whether a switch-over has ended the name under which the replica was opened. */
+  readonly isRenamed?: boolean
   /** The replica's member id. It comes from the running group or, failing that, from the checkpoint. Undefined if neither has one. */
   readonly member: number | undefined
   /** Whether the metadata has assigned `member`. If not, the id comes from a change that this node has not applied yet. */
@@ -57,6 +59,8 @@ export type ReplicaAction =
   | { readonly kind: 'open' }
   /** Close a failed replica. Its checkpoint and log are retained, so that it can be reopened. */
   | { readonly kind: 'close' }
+  /** Close the replica if it is open, and release its former name. It is then opened under the new one. */
+  | { readonly kind: 'rename' }
   /** Open an orphaned replica under the desired id, as the only member (`openAlone`) or as a new member (`resume`). */
   | { readonly kind: 'openAlone' | 'resume' }
   /** Poll the group to find out whether it has removed this member. */
@@ -82,6 +86,7 @@ export function planReplica(desired: DesiredReplica, local: LocalReplicaState | 
   const canCreate = desired.node === 'member' && desired.member !== undefined && !desired.isMemberFenced
   if (local === undefined) return canCreate ? { kind: 'create' } : KEEP
   const isGone = desired.context === 'deleted' || desired.context === 'absent'
+  if (local.isRenamed) return { kind: 'rename' }
   if (isGone || desired.node === 'removed') return planRemoval(desired, local)
   if (desired.context === 'unknown') return KEEP
   if (local.state === 'open' && local.hasFailed) return { kind: 'close' }

@@ -54,7 +54,7 @@ export class MetadataWriter {
   async sendUntilApplied(change: MetadataChange): Promise<boolean> {
     const { clock, waitForLeaderMs, reports, node, rpc } = this.options
     // Check support on the sending node, because a leader that runs an earlier release would not notice a new field.
-    await this.#requireSupport(change)
+    await this.requireSupport(change)
     const deadlineMs = clock.monotonicMs() + waitForLeaderMs
     /** Set once an attempt may have been committed. No later error can then claim that nothing was changed. */
     let unknown: ServerError | undefined
@@ -173,7 +173,7 @@ export class MetadataWriter {
    * Rejects unless all nodes support every kind and field of the change. First waits for the nodes to agree on a feature version, which
    * takes a moment in a new cluster.
    */
-  async #requireSupport(change: MetadataChange): Promise<void> {
+  async requireSupport(change: MetadataChange): Promise<void> {
     const { admin, clock, reports, node, connected } = this.options
     const deadlineMs = clock.monotonicMs() + AGREED_MS_MAX
     while (admin.unsupportedFieldsIn(change).length > 0) {

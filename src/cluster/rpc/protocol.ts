@@ -1,5 +1,5 @@
 import type { Fork, GroupRole, PinnedLeader } from '../../consensus/index.js'
-import type { ContextPlugins, RecoverableEvents } from '../../eventstore/index.js'
+import type { ContextPlugins, Note, RecoverableEvents } from '../../eventstore/index.js'
 import type { Problem } from '../../kernel/index.js'
 import { defineRpc, type PeerAddress } from '../../peers/index.js'
 import type { TokenRange, TransactionHeader } from '../../storage/index.js'
@@ -219,6 +219,7 @@ export interface PreservedStoreInfo {
   readonly logEnd: { readonly index: number; readonly term: number }
   /** Only for a store that was restored from a backup. The metadata has the plugins of a preserved one. */
   readonly plugins?: ContextPlugins
+  readonly source?: Note['source']
 }
 
 /** Asks a running replica for the transaction that contains a token. */

@@ -37,6 +37,7 @@ export class ContextStore implements ApiServices {
   readonly outOfRangeReaders: OutOfRangeDetector = new OutOfRangeDetector(this)
   readonly timestamps: EventTimestamps = new EventTimestamps(this)
   readonly quota: StorageQuota = new StorageQuota(this)
+  hasGivenUpName = false
   readonly #trackers = new Set<EventTracker>()
   /** Open event streams that belong to features. */
   readonly #otherReaders = new Set<EventReader>()
@@ -143,6 +144,7 @@ export class ContextStore implements ApiServices {
 
   async currentLastToken(): Promise<number> {
     await this.caughtUp()
+    if (this.hasGivenUpName) throw this.#state.refusal
     return this.lastToken()
   }
 
@@ -211,6 +213,13 @@ export class ContextStore implements ApiServices {
   closeStreams(reason = `Context ${this.name} is being removed or the server is stopping`): void {
     this.#state.close(reason)
     this.endStreams()
+  }
+
+  giveUpName(): void {
+    this.hasGivenUpName = true
+    this.closeStreams(
+      `Context ${this.name} is being switched over. Try again; if this persists, see "myelin status"`
+    )
   }
 
   /** The `reason` of `closeStreams`, once that has been called. */

@@ -68,11 +68,20 @@ export interface StorageDirectories {
   readonly journal?: string
 }
 
+/** A directory whose context has got another name in a switch-over. It counts as this generation of that name. Stored as JSON. */
+export interface RenamedDirectory {
+  /** See `ContextDefinition.directory`. */
+  readonly directory: string
+  readonly name: string
+  readonly generation: number
+}
+
 /** What the event store needs from the cluster layer, which opens and closes its replicas. */
 export interface ReplicaManager {
   /** Returns the current storage quota of a context, in bytes. */
   quotaOf(context: string): number | undefined
   receiptLimitsOf(context: string): ReceiptLimits
+  renamedDirectories(): readonly RenamedDirectory[]
   /** Returns the reason why this node must not write to any context at the moment, if there is one. */
   writeSuspension(): string | undefined
   /** Returns whether this node cannot run the plugins that the context requires. */
@@ -125,6 +134,10 @@ export interface ContextDefinition {
   readonly uid?: string | undefined
   readonly group: number
   readonly directory: string
+  /** Increases with each switch-over that the context takes part in. Default: 0. */
+  readonly nameRevision?: number | undefined
+  /** Set if the context has its name from a switch-over. `from` is the name that it had as a copy. */
+  readonly switched?: { readonly from: string }
   /** Whether this is a DCB (dynamic consistency boundary) context, whose events have tags instead of aggregates. */
   readonly dcb?: boolean
   /** The members of the context's group. Required if this node has neither a log nor a checkpoint for the group yet. */

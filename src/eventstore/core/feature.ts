@@ -221,6 +221,8 @@ export interface ApiServices {
    * once no queue holds what this replica has served before, and never rejects.
    */
   invalidateReads(): Promise<void> | undefined
+  /** Ends every open stream, and rejects all calls with AXONIQ-6000, until the replica is reopened under its context's next name. */
+  giveUpName(): void
   /** Registers an open stream as a reader of the context. Call the returned function to unregister it. */
   addReader(reader: EventReader, fromToken: number): () => void
 }

@@ -43,7 +43,7 @@ export function interceptorKey(plugins: ContextPlugins): string {
 export interface InterceptorFence {
   /** Identifies the intercepting plugins and their configuration. Empty if there are none. */
   readonly key: string
-  /** 0 until the context first has such a plugin. It then changes with the key, and wraps around to 1. */
+  /** Starts at 0, changes with the key and in a switch-over, and wraps around to 1. */
   readonly epoch: number
   /** What staged events record of these plugins. See `staged-events.ts`. */
   readonly stamp: string
@@ -56,7 +56,11 @@ export const FENCED_OFF = Symbol('fenced off')
 
 /** Returns the epoch after the plugins have become those with this key. */
 export function nextEpoch(fence: InterceptorFence, key: string): number {
-  return key === fence.key ? fence.epoch : (fence.epoch % (ANY_EPOCH - 1)) + 1
+  return key === fence.key ? fence.epoch : epochAfter(fence)
+}
+
+export function epochAfter({ epoch }: InterceptorFence): number {
+  return (epoch % (ANY_EPOCH - 1)) + 1
 }
 
 export function isFencedOff({ epoch = 0 }: EntryHeader, fence: InterceptorFence): boolean {

@@ -100,9 +100,11 @@ export class ContextRemoval {
   /** Returns whether a context definitely owns the event files in its directory: the context is running, or the label matches. */
   async #ownsFiles(definition: ContextDefinition): Promise<boolean> {
     if (this.deps.running(definition) !== undefined) return true
-    const { group, contextId, uid, cluster } = definition
+    const { group, contextId, name, uid = name, cluster } = definition
     const label = await readLabel(await this.deps.files.locate(definition))
-    const isLabelled = label?.contextId === contextId && label.uid === uid && label.cluster === cluster
+    // A context that had no uid gets its former name as one in a switch-over.
+    const isLabelled =
+      label?.contextId === contextId && (label.uid ?? label.name) === uid && label.cluster === cluster
     return isLabelled && (this.deps.hasState(group) || !this.deps.unavailable.is('corrupt', definition))
   }
 

@@ -102,7 +102,11 @@ export class EventStore {
     })
     this.directories = new ContextDirectories({ usedPaths: [], ...options, fs: deps.fs })
     const storage = { ...deps, directory: options.directory, suffix: options.suffix }
-    this.detached = new DetachedReplicas(storage, context => this.#open.get(context)?.state.options.directory)
+    this.detached = new DetachedReplicas(
+      storage,
+      context => this.#open.get(context)?.state.options.directory,
+      () => deps.getManager().renamedDirectories()
+    )
     const { checkpointer, directories, detached } = this
     const shared = { ...storage, checkpointer, directories, detached }
     this.detachedReader = new DetachedReader(shared)
@@ -176,7 +180,7 @@ export class EventStore {
       this.integrity.scrubber.opened(context.store)
       if (context.files.corrupt.length > 0) this.integrity.changed()
       const label = () => this.files.label(definition, context.state.options.directory)
-      if (isNew || definition.resumeAt !== undefined) await label()
+      if (isNew || definition.resumeAt !== undefined || definition.nameRevision) await label()
       else this.files.labelQueue.add(definition.group, label)
     } catch (error) {
       await this.#handleOpenFailure(definition, error)
@@ -249,8 +253,8 @@ export class EventStore {
     const contexts = definitions.flatMap(definition => {
       try {
         const open = this.hasFailed(definition) ? undefined : this.#running(definition)
-        if (open !== undefined) return open.transfer.pin()
-        const reason = this.unavailable.clientError(definition.name)?.message
+        if (open?.store.hasGivenUpName === false) return open.transfer.pin()
+        const reason = this.unavailable.clientError(definition.name)?.message ?? open?.store.closedReason
         onSkipped?.(definition, reason ?? 'The replica is not open')
       } catch (error) {
         if (!(error instanceof ServerError)) throw error
@@ -282,10 +286,11 @@ export class EventStore {
 
   /**
    * Returns the store of a context. Throws AXONIQ-9000 if the context is corrupt, AXONIQ-9100 if it has failed, and AXONIQ-6000 if this
-   * node does not have it.
+   * node does not have it, or has it under this name no longer.
    */
   get(name: string): ContextStore {
     const open = this.#open.get(name)
+    if (open?.store.hasGivenUpName) throw new ServerError('AXONIQ-6000', open.store.closedReason!)
     if (open !== undefined && !this.hasFailed(open.store.options)) return open.store
     const error = this.unavailable.clientError(name)
     throw error ?? new ServerError('AXONIQ-6000', `Context ${name} has no event store on this node`)

@@ -118,9 +118,13 @@ export class RunningContext implements StateMachine {
     return this.store.state
   }
 
-  /** True while the disk is nearly full, corruption blocks the next entry, or a plugin is missing. A leader then transfers its leadership. */
+  /**
+   * True while the disk is nearly full, corruption blocks the next entry, a plugin is missing, or the replica has an outdated name. A leader
+   * then transfers its leadership.
+   */
   get cannotWrite(): boolean {
     const { options } = this.state
+    if (this.store.hasGivenUpName) return true
     return shouldTransferLeadership(this.store) || this.#awaitsRepair || options.manager.lacksPlugins(options)
   }
 

@@ -56,6 +56,13 @@ export class UnavailableContexts {
     this.#outages.set(name, { group, kind: 'failed', reason: reasonOf(error) })
   }
 
+  /** Moves the outage of a context that has got another name. */
+  rename(context: ContextRef, name: string): void {
+    const outage = this.#outages.get(context.name)
+    this.clear(context)
+    if (outage?.group === context.group) this.#outages.set(name, outage)
+  }
+
   clear({ name, group }: ContextRef): void {
     if (this.#outages.get(name)?.group === group) this.#outages.delete(name)
   }

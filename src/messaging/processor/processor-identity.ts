@@ -19,6 +19,11 @@ export function processorKey({ context, name, tokenStoreIdentifier }: ProcessorI
   return JSON.stringify([context, name, tokenStoreIdentifier])
 }
 
+/** Returns whether a `processorKey` belongs to a context. */
+export function isKeyIn(context: string, key: string): boolean {
+  return key.startsWith(`[${JSON.stringify(context)},`)
+}
+
 /** Returns whether the instances of a processor are known to share their positions. A token store need not have an identifier. */
 export function isSharedStore({
   tokenStoreIdentifier

@@ -1,6 +1,7 @@
 import { LRUCache } from 'lru-cache'
 import type { Clock } from '../../kernel/index.js'
 import type { EventProcessorInfo } from '../../wire/generated/control.js'
+import { isKeyIn } from './processor-identity.js'
 import { isHealthy, type SegmentStatus, segmentKey } from './segments.js'
 
 /** What the clients of one node have reported about a processor. Nodes exchange it as JSON. */
@@ -43,6 +44,10 @@ export class SegmentHistory {
       segments.clear()
     for (const report of healthy) segments.set(segmentKey(report), { report, atMs })
     this.#entries.set(key, { segments, steadySinceMs: isSteady && previous ? previous.steadySinceMs : atMs })
+  }
+
+  forget(context: string): void {
+    for (const key of [...this.#entries.keys()]) if (isKeyIn(context, key)) this.#entries.delete(key)
   }
 
   of(key: string): PastReports {

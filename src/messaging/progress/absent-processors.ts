@@ -77,6 +77,11 @@ export class AbsentProcessors {
     )
   }
 
+  /** Discards the positions that this node has observed in a context. */
+  forget(context: string): void {
+    this.#contexts.delete(context)
+  }
+
   /** Forgets an absent processor, until it runs again. Rejects with AXONIQ-2800 if none has this name. */
   async dismiss(context: string, name: string): Promise<void> {
     const found = this.list().filter(one => one.context === context && one.name === name)

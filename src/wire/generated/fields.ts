@@ -232,7 +232,7 @@ export const messageFields = {
   'myelin.SaveStateSnapshotRequest': '1 state myelin.StateQuery, 2 generation string, 3 consistency_marker varint64, 4 data bytes',
   'myelin.SaveStateSnapshotResponse': '',
   'myelin.GetProgressRequest': '1 stream_id string, 2 marker varint64',
-  'myelin.GetProgressResponse': '1 context string, 2 segments myelin.SegmentMarker repeated, 3 is_paused varint32, 4 skipped myelin.SkippedEvent repeated, 5 schedules_retries varint32',
+  'myelin.GetProgressResponse': '1 context string, 2 segments myelin.SegmentMarker repeated, 3 is_paused varint32, 4 skipped myelin.SkippedEvent repeated, 5 schedules_retries varint32, 6 former_names string repeated',
   'myelin.SkippedEvent': '1 token varint64, 2 is_discarded varint32, 3 is_waiting varint32, 4 stops_segment varint32, 5 error string',
   'myelin.SegmentMarker': '1 marker varint64, 2 idle_from varint64, 3 client_id string, 4 error string',
   'myelin.Seek': '1 segment varint32, 2 token varint64',

@@ -27,6 +27,8 @@ export interface GetProgressResponse {
   skipped: SkippedEvent[];
   /** Whether all nodes support `NextAttempt`, `keeps_order` and `adds_types`. */
   schedulesRetries: boolean;
+  /** The names of the contexts that this one was copied from, and those that it has given up in a switch-over. */
+  formerNames: string[];
 }
 
 export interface SkippedEvent {
@@ -249,7 +251,7 @@ export const GetProgressRequest: MessageFns<GetProgressRequest> = {
 };
 
 function createBaseGetProgressResponse(): GetProgressResponse {
-  return { context: "", segments: [], isPaused: false, skipped: [], schedulesRetries: false };
+  return { context: "", segments: [], isPaused: false, skipped: [], schedulesRetries: false, formerNames: [] };
 }
 
 export const GetProgressResponse: MessageFns<GetProgressResponse> = {
@@ -268,6 +270,9 @@ export const GetProgressResponse: MessageFns<GetProgressResponse> = {
     }
     if (message.schedulesRetries !== false) {
       writer.uint32(40).bool(message.schedulesRetries);
+    }
+    for (const v of message.formerNames) {
+      writer.uint32(50).string(v!);
     }
     return writer;
   },
@@ -323,6 +328,14 @@ export const GetProgressResponse: MessageFns<GetProgressResponse> = {
             }
 
             message.schedulesRetries = reader.bool();
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.formerNames.push(reader.string());
             continue;
           }
         }

@@ -54,7 +54,14 @@ t.test('each event is applied once, whatever is delivered, and in order unless i
           const marker = range(EVENTS).find(at => at >= from && hashes[at]! % count === segment) ?? EVENTS
           return { idleFrom: from, marker, clientId: '', error: '' }
         })
-        const progress = { context: '', isPaused: false, segments, skipped: [], schedulesRetries: true }
+        const progress = {
+          context: '',
+          isPaused: false,
+          segments,
+          skipped: [],
+          schedulesRetries: true,
+          formerNames: []
+        }
         addProgress(checkpoint, progress, '')
         const reached = Math.min(...range(count).map(segment => startOf(checkpoint, segment, progress)))
         assert(range(reached).every(at => applied.includes(at)))
@@ -66,6 +73,7 @@ t.test('each event is applied once, whatever is delivered, and in order unless i
           context: '',
           isPaused: false,
           schedulesRetries: true,
+          formerNames: [],
           segments,
           skipped: []
         })

@@ -3,7 +3,7 @@ import { type NamedCommand, parseTimeOrAge, UsageError } from '../../../../src/c
 import type { CutPoint } from '../../../../src/eventstore/index.js'
 import type { RecoveryReport, RecoveryRequest, RecoveryStatus, Transaction } from '../recovery/schemas.js'
 import { explainNotLoaded } from './not-loaded.js'
-import { disarmedNotice, joinLines } from './output.js'
+import { joinLines } from './output.js'
 import { pollUntilEnded } from './poll.js'
 
 const PATH = '/internal/backups/recovery'
@@ -62,7 +62,12 @@ function describe(
     ...lines,
     `The copy is on ${node}. Create its context, with that node as a primary:`,
     `  myelin register-context -c ${into}${dcb ? ' --dcb' : ''}`,
-    ...(into === context ? [] : [disarmedNotice(into)])
+    ...(into === context
+      ? []
+      : [
+          `It is disarmed until it takes the place of ${context}:`,
+          `  myelin switch-context -c ${context} --to ${into}`
+        ])
   ]
 }
 

@@ -26,6 +26,7 @@ export interface OriginDeps extends BackupStorage {
 
 export interface BackupOrigin extends CopyOrigin {
   readonly dcb: boolean
+  readonly properties: Readonly<Record<string, string>>
   readonly takenAtMs: number
   readonly cluster: string | undefined
   readonly group: number
@@ -63,6 +64,7 @@ export async function openBackupOrigin(
     }),
     keys: () => files.keys(saved),
     dcb: contexts.some(({ group, dcb }) => group === saved.group && dcb),
+    properties: contexts.find(({ group }) => group === saved.group)?.metaData ?? {},
     takenAtMs: manifest.takenAtMs,
     cluster
   }

@@ -29,6 +29,8 @@ interface RecoveryDeps extends OriginDeps {
   readonly clock: Clock
   readonly log: Logger
   readonly progress: { copiedEvents: number }
+  /** The properties of the source, if it exists in this cluster. */
+  readonly properties: Readonly<Record<string, string>> | undefined
 }
 
 interface Plan {
@@ -122,7 +124,9 @@ async function writeCopy({ context, into }: RecoveryRequest, plan: Plan, deps: R
     dcb: plan.origin.dcb,
     rename: checkpoint => renameCheckpoint(checkpoint, context, into)
   }).write()
-  await writeNote(location, { reason: 'restored', context: into, atMs: clock.now() })
+  const properties = deps.properties ?? ('properties' in plan.origin ? plan.origin.properties : {})
+  const source = { name: context, properties }
+  await writeNote(location, { reason: 'restored', context: into, source, atMs: clock.now() })
   await fs.rename(location.directory, restoreTarget({ directory: events }, into))
   await fs.syncDirectory(events)
 }

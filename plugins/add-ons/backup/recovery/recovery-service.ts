@@ -95,7 +95,7 @@ export class RecoveryService {
   }
 
   async #run(request: RecoveryRequest, progress: { copiedEvents: number }): Promise<Partial<RecoveryStatus>> {
-    const { fs, log, target } = this.options
+    const { fs, log, target, administration } = this.options
     try {
       const directory = restoreTarget({ directory: target.directories.events }, request.into)
       if (await fs.exists(directory))
@@ -109,7 +109,10 @@ export class RecoveryService {
       const throttle = createBackupThrottle(this.options, signal, isUrl(request.backup ?? ''))
       // A context that is created too early starts empty, and would be mistaken for the copy.
       const pause = () => throttle().then(() => this.#checkUnused(request.into))
-      const report = await recover(request, { ...this.options, scratch, pause, signal, progress })
+      const properties = administration
+        .contexts()
+        .find(({ context }) => context === request.context)?.metaData
+      const report = await recover(request, { ...this.options, scratch, pause, signal, progress, properties })
       if (!request.dryRun) log.info({ ...request, ...report }, 'recovered a context')
       return { report }
     } catch (error) {

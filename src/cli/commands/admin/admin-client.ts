@@ -182,9 +182,12 @@ export class AdminClient {
     path: string,
     body?: Body
   ): Promise<string> {
-    const headers = { 'Content-Type': 'application/json' }
-    const content = body === undefined ? {} : { headers, body: Buffer.from(JSON.stringify(body)) }
-    return messageOf(await this.#send(method, path, content))
+    return messageOf(await this.#send(method, path, jsonContent(body)))
+  }
+
+  /** Like `change`, but parses the JSON response. */
+  async post<Response>(path: string, body: unknown): Promise<Response> {
+    return JSON.parse(await this.#send('POST', path, jsonContent(body))) as Response
   }
 
   /** Uploads a file as one part of a multipart/form-data request. */
@@ -312,4 +315,9 @@ function describe(error: NodeJS.ErrnoException & { errors?: readonly Error[] }, 
   if (error.code === 'ECONNRESET' && url.protocol === 'http:')
     return `${url.origin} closed the connection; if it uses TLS, try https://${url.host}`
   return describeTlsError(error, url) ?? `${reason}`
+}
+
+function jsonContent(body: unknown): Content {
+  if (body === undefined) return {}
+  return { headers: { 'Content-Type': 'application/json' }, body: Buffer.from(JSON.stringify(body)) }
 }

@@ -16,6 +16,7 @@ import { groupCommands } from './replication-groups.js'
 import { schedules } from './schedules.js'
 import { repair, scrub } from './scrub.js'
 import { streams } from './streams.js'
+import { switchContext } from './switch-context.js'
 import { userCommands } from './users.js'
 
 /** The admin commands by heading, in the order in which the help and the documentation list them. */
@@ -35,7 +36,7 @@ const GROUPS: Record<string, readonly AdminCommand[]> = {
     ...quarantineCommands,
     updateLicense
   ],
-  Context: contextCommands,
+  Context: [...contextCommands, switchContext],
   'Replication group': groupCommands,
   Events: [append, streams, schedules, armContext, erasures, purgeEvents],
   Applications: [registerApplication, applications, renewToken, deleteApplication, clients, processors],

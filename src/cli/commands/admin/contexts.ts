@@ -22,7 +22,7 @@ export const contextCommands: readonly AdminCommand[] = [
     name: 'register-context',
     summary: 'create a context',
     description:
-      'If -g names an existing replication group, the context is added to that group. Otherwise a new group is created on the given nodes. If no nodes are given, all admin nodes join the new group as PRIMARY. Nodes that have a role of their own (register-node --role) join every new group in that role.',
+      'If -g names an existing replication group, the context is added to that group. Otherwise a new group is created on the given nodes. If no nodes are given, all admin nodes join the new group as PRIMARY. Nodes that have a role of their own (register-node --role) join every new group in that role. A recovered copy gets the properties of its source and, without -g or nodes, joins its group.',
     options: [
       CONTEXT_OPTION,
       {

@@ -23,9 +23,12 @@ export class InitialStoreSelector {
 
   /**
    * Returns the store-related fields of a `createContext` change, which are empty for an ordinary context. Rejects with AXONIQ-2107 if
-   * acknowledged events may be on an unreachable node.
+   * acknowledged events may be on an unreachable node. For a recovered copy, also returns its `source`.
    */
-  async fieldsFor(name: string, dcb: boolean): Promise<{ follows?: number; firstStore?: InitialStore }> {
+  async fieldsFor(
+    name: string,
+    dcb: boolean
+  ): Promise<{ follows?: number; firstStore?: InitialStore } & Pick<PreservedStoreInfo, 'source'>> {
     const { metadata } = this.options
     const before = metadata()
       .snapshot()
@@ -47,8 +50,12 @@ export class InitialStoreSelector {
         'AXONIQ-2311',
         `The event store of ${name} on ${nodes.join(', ')} belongs to a ${wasDcb ? 'DCB' : 'classic'} context. Nothing was changed: create the context ${wasDcb ? 'with' : 'without'} --dcb, or use a different name`
       )
-    const { contextId, plugins } = newest
-    return { ...follows, firstStore: { nodes, contextId, ...(plugins && { plugins }) } }
+    const { contextId, plugins, source } = newest
+    return {
+      ...follows,
+      firstStore: { nodes, contextId, ...(plugins && { plugins }) },
+      ...(source && { source })
+    }
   }
 
   /** Returns the names of the preserved contexts whose newest events may be on no reachable node but `node`. */

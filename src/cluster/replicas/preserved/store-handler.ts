@@ -34,7 +34,8 @@ export class PreservedStoreHandler {
     try {
       const { contextId, dcb, logEnd, checkpoint } = await eventStore.detachedReader.manifest(replica)
       const plugins = isFromBackup ? pluginsOfCheckpoint(checkpoint) : undefined
-      return { store: { contextId, dcb, logEnd, ...(plugins && { plugins }) } }
+      const source = isFromBackup ? replica.source : undefined
+      return { store: { contextId, dcb, logEnd, ...(plugins && { plugins }), ...(source && { source }) } }
     } catch (error) {
       if (!(error instanceof StorageCorruptionError)) throw error
       throw new ServerError(

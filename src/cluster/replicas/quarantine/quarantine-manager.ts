@@ -429,7 +429,8 @@ export class QuarantineManager {
   #attesters(entry: Note): { cluster: string; nodes: readonly (string | PeerAddress)[] } {
     const metadata = this.options.metadata()
     const record = metadata.findById(entry.contextId!)
-    if (!metadata.hasHadClusterId(entry.cluster) || record?.name !== entry.context)
+    const isSame = record !== undefined && (record.name === entry.context || metadata.has(identityIn(entry)))
+    if (!metadata.hasHadClusterId(entry.cluster) || !isSame)
       return { cluster: entry.cluster!, nodes: entry.peers ?? [] }
     return {
       cluster: metadata.cluster!,

@@ -2,7 +2,13 @@ import assert from 'node:assert'
 import type { CommittedEntry } from '../../../consensus/index.js'
 import { type EntryHeader, entryBody } from '../../core/entry.js'
 import type { FeatureState, StateServices } from '../../core/feature.js'
-import { type ContextPlugins, interceptorKey, NO_PLUGINS, nextEpoch } from '../../core/interceptor-fence.js'
+import {
+  type ContextPlugins,
+  epochAfter,
+  interceptorKey,
+  NO_PLUGINS,
+  nextEpoch
+} from '../../core/interceptor-fence.js'
 import { interceptorStamp } from '../../core/staged-events.js'
 import { bucketForAggregate } from '../../core/state/keys.js'
 
@@ -109,6 +115,11 @@ export class PluginFeatureState implements FeatureState<SavedPlugins | undefined
     const epoch = nextEpoch(this.context.fence, interceptorKey({ revision, records }))
     this.#use({ revision, records, epoch })
     return undefined
+  }
+
+  /** Has `apply` refuse all events and snapshots that have been proposed so far. Call it during `apply`. */
+  advanceEpoch(): void {
+    this.#use({ ...this.plugins, epoch: epochAfter(this.context.fence) })
   }
 
   save(): SavedPlugins | undefined {

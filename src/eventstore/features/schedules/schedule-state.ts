@@ -1,5 +1,6 @@
 import type { CommittedEntry } from '../../../consensus/index.js'
 import { encodeEventFrames } from '../../../storage/index.js'
+import { SchedulerMode } from '../../../wire/generated/schedules.js'
 import { ServerError } from '../../../wire/index.js'
 import {
   encodeAggregateApiEvent,
@@ -65,6 +66,19 @@ export class ScheduleState implements FeatureState<SavedSchedules> {
     // A plugin may have been activated since the leader proposed the entry.
     if (epoch !== ANY_EPOCH && pendingPlugins(scheduled, this.context).length > 0) return FENCED_OFF
     return this.#fire(entry, storedAtMs, scheduled)
+  }
+
+  /** Lets the context act on its own. Call it during `apply`. */
+  arm(): void {
+    this.stored.isDisarmedCopy = false
+    this.stored.mode = SchedulerMode.ARMED
+    this.stored.onScheduled?.(0)
+  }
+
+  /** Turns the context into a disarmed copy. The mode also stops the publications that have been proposed. Call it during `apply`. */
+  disarm(): void {
+    this.stored.isDisarmedCopy = true
+    if (this.stored.isArmed) this.stored.mode = SchedulerMode.DISARMED
   }
 
   save(): SavedSchedules {

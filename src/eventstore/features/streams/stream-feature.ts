@@ -126,7 +126,16 @@ export class StreamApi {
     await this.#checkPartitioning(definition, segments, { caller, memory })
     const hasShare = owner === caller && (kind === 'reader' || kind === 'manager')
     const streamsMax = hasShare ? this.#streamsMaxFor(creator) : this.options.streamsMax
-    return this.#administer({ kind: 'create', id, definition, segments, position, streamsMax })
+    const start = position >= 0 &&
+      this.store.featureVersion >= RETRY_FEATURE_VERSION && { startedAfter: position }
+    return this.#administer({
+      kind: 'create',
+      id,
+      definition: { ...definition, ...start },
+      segments,
+      position,
+      streamsMax
+    })
   }
 
   /** Adds the types of a filter to those of a stream, from its present positions on. Both filters must be lists of types. */
@@ -282,7 +291,7 @@ export class StreamApi {
   }
 
   /** Implements StreamControl.GetProgress. */
-  async progress(id: string, marker?: number): Promise<GetProgressResponse> {
+  async progress(id: string, marker?: number): Promise<Omit<GetProgressResponse, 'formerNames'>> {
     await this.#requireProjections()
     await this.ready()
     const fromToken = marker === undefined ? 0 : await this.#firstParkedWith(id, marker - 1)
@@ -399,6 +408,7 @@ export class StreamApi {
     const progress = this.monitor.progressOf(record)
     const {
       initial: _initial,
+      startedAfter: _startedAfter,
       formerOptions: _former,
       isProjection: _isProjection,
       keepsOrder: _keepsOrder,

@@ -26,6 +26,8 @@ export interface StreamDefinition {
   readonly keepsOrder?: boolean
   /** The options that the stream was created with. Absent if that was before feature version 7, which records later changes too. */
   readonly initial?: { readonly from?: number; readonly segments: number }
+  /** The token after which the stream has started. Absent if it has started at the first event, or before feature version 8. */
+  readonly startedAfter?: number
   /** See `rememberOptions`. */
   readonly formerOptions?: readonly string[]
 }

@@ -1,7 +1,7 @@
 import type { SegmentSummary } from '../../../storage/index.js'
 import type { FeatureCheckpoints } from '../../core/state-schema.js'
 import type { Erasure } from './erasure.js'
-import { NO_TRANSFORMATIONS, type SavedTransformations } from './transformation-state.js'
+import { NO_TRANSFORMATIONS, type SavedTransformations, withName } from './transformation-state.js'
 
 /** Tells which erasures have reached a replica, a backup or a detached replica (ADR 58). Nodes exchange it as JSON. */
 export interface ErasureTrace {
@@ -60,9 +60,7 @@ export function withFormerName<Checkpoint extends FeatureCheckpoints>(
   checkpoint: Checkpoint,
   from: string
 ): Checkpoint {
-  const saved = transformationsOf(checkpoint)
-  const formerNames = [...new Set([from, ...(saved.formerNames ?? [])])]
-  return { ...checkpoint, transformations: { ...saved, formerNames } }
+  return { ...checkpoint, transformations: withName(transformationsOf(checkpoint), from) }
 }
 
 /** Returns the transformation feature's value in a checkpoint. */

@@ -34,7 +34,7 @@ export interface SavedTransformations {
   readonly recentErasureIds?: readonly string[]
   /** The `compaction` of the newest erase or shred. The leader requests it if nobody else does. */
   readonly neededCompactions?: number
-  /** The names of the contexts from which this one was restored. */
+  /** The names of the contexts from which this one was restored, and those that it has given up in a switch-over. */
   readonly formerNames?: readonly string[]
   /** In a recovered copy, the `number` of the newest transformation that its files include without having that version. */
   readonly recoveredThrough?: number | undefined
@@ -182,6 +182,11 @@ export class TransformationState implements FeatureState<SavedTransformations | 
     this.wake()
   }
 
+  /** Call it during `apply`. */
+  addFormerName(name: string): void {
+    this.saved = withName(this.saved, name)
+  }
+
   save(): SavedTransformations | undefined {
     return this.saved === NO_TRANSFORMATIONS ? undefined : this.saved
   }
@@ -295,4 +300,9 @@ export class TransformationState implements FeatureState<SavedTransformations | 
       'transformation state changed'
     )
   }
+}
+
+/** Returns `saved` with one more of its `formerNames`. */
+export function withName(saved: SavedTransformations, name: string): SavedTransformations {
+  return { ...saved, formerNames: [...new Set([name, ...(saved.formerNames ?? [])])] }
 }

@@ -1,9 +1,10 @@
 import assert from 'node:assert'
 import { basename, dirname, join } from 'node:path'
 import { type DeletionEvidence, parseSegmentFileName, removeSegments } from '../../../storage/index.js'
-import type { ContextDefinition, CoreDeps } from '../../core/event-store-options.js'
+import type { ContextDefinition, CoreDeps, RenamedDirectory } from '../../core/event-store-options.js'
 import {
   listGenerations,
+  ownerOfDirectory,
   RESTORED_DIRECTORY,
   RETURNED_DIRECTORY,
   restoreTarget,
@@ -65,6 +66,10 @@ export interface Note {
   readonly contextId?: number | undefined
   readonly uid?: string | undefined
   readonly member?: number | undefined
+  /** For a recovered copy, the context that it was copied from, and the properties that this had. */
+  readonly source?:
+    | { readonly name: string; readonly properties: Readonly<Record<string, string>> }
+    | undefined
   /** Internal addresses of the other nodes. They are recorded here because this node may no longer have the cluster metadata. */
   readonly peers?: readonly { readonly host: string; readonly port: number }[] | undefined
 }
@@ -98,7 +103,8 @@ export class DetachedReplicas {
   /** `inUse` returns the directory of a context's running replica, if there is one. */
   constructor(
     private readonly storage: StorageLocation,
-    private readonly inUse: (context: string) => string | undefined = () => undefined
+    private readonly inUse: (context: string) => string | undefined = () => undefined,
+    private readonly renamed: () => readonly RenamedDirectory[] = () => []
   ) {
     this.#quarantine = join(storage.directory, QUARANTINE_DIRECTORY)
   }
@@ -110,7 +116,7 @@ export class DetachedReplicas {
   async list(context: string): Promise<DetachedReplica[]> {
     const quarantined = (await this.listQuarantined()).filter(replica => replica.context === context)
     const replicas = quarantined.sort((a, b) => b.atMs - a.atMs)
-    const candidates = (await listGenerations(this.storage, context)).flatMap(directory => [
+    const candidates = (await listGenerations(this.storage, context, this.renamed())).flatMap(directory => [
       [directory, 'preserved'] as const,
       [join(directory, RETURNED_DIRECTORY), 'replaced'] as const,
       [join(directory, RESTORED_DIRECTORY), 'restored'] as const
@@ -128,7 +134,7 @@ export class DetachedReplicas {
     const replicas = await this.listQuarantined()
     for (const context of contexts) replicas.push(...(await this.list(context)))
     for (const name of await fs.list(root)) {
-      const [directory, context] = [join(root, name), contextNameOf(name)]
+      const [directory, context] = [join(root, name), this.#contextOf(name)]
       if (directory === this.inUse(context) || !(await fs.isDirectory(directory))) continue
       const reason = directory === restoreTarget(this.storage, context) ? 'restored' : 'preserved'
       const replica = await this.findIn(directory, { reason, context })
@@ -158,19 +164,24 @@ export class DetachedReplicas {
    */
   async listQuarantinedOf({
     name,
-    contextId
-  }: Pick<ContextDefinition, 'name' | 'contextId'>): Promise<DetachedReplica[]> {
-    return (await this.listQuarantined()).filter(
-      ({ context, reason, contextId: owner = contextId }) =>
-        context === name && (owner === contextId || reason === 'replaced')
-    )
+    contextId,
+    uid
+  }: Pick<ContextDefinition, 'name' | 'contextId' | 'uid'>): Promise<DetachedReplica[]> {
+    const hasFormerName = (replica: Note) =>
+      replica.contextId === contextId && (replica.uid ?? replica.context) === uid
+    return (await this.listQuarantined()).filter(replica => {
+      const { context, reason, contextId: owner = contextId } = replica
+      return context === name ? owner === contextId || reason === 'replaced' : hasFormerName(replica)
+    })
   }
 
   /** Returns the newest preserved or restored replica from which a context with this name can start, if there is one. */
   async find(context: string, reason: 'preserved' | 'restored'): Promise<DetachedReplica | undefined> {
     const { storage } = this
     const directories =
-      reason === 'restored' ? [restoreTarget(storage, context)] : await listGenerations(storage, context)
+      reason === 'restored'
+        ? [restoreTarget(storage, context)]
+        : await listGenerations(storage, context, this.renamed())
     for (const directory of directories) {
       const replica = await this.findIn(directory, { reason, context })
       if (replica !== undefined) return replica
@@ -232,7 +243,9 @@ export class DetachedReplicas {
   /** Lists the names of the contexts for which a store is set aside. */
   async listRejoining(): Promise<string[]> {
     const { fs, directory } = this.storage
-    return (await fs.list(directory)).filter(name => name.endsWith(SET_ASIDE_SUFFIX)).map(contextNameOf)
+    return (await fs.list(directory))
+      .filter(name => name.endsWith(SET_ASIDE_SUFFIX))
+      .map(name => this.#contextOf(name))
   }
 
   /** Moves a store next to a replica's directory with one rename. It is a preserved store there, from which a context can still start. */
@@ -290,6 +303,10 @@ export class DetachedReplicas {
     await removeSegments({ fs, directory, suffix }, evidence)
     await this.#removeNoteAndLabel(directory)
     await fs.syncDirectory(dirname(directory))
+  }
+
+  #contextOf(entry: string): string {
+    return ownerOfDirectory(entry, this.renamed()).name ?? contextNameOf(entry)
   }
 
   #directoryFor(stem: string, attempt: number): string {

@@ -1,10 +1,12 @@
 import { basename, join, sep } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
 import {
   type FileSystem,
   parseSegmentFileName,
   STAGING_DIRECTORY,
   StorageIoError
 } from '../../../storage/index.js'
+import type { RenamedDirectory } from '../../core/event-store-options.js'
 import { PRESERVED_DIRECTORY, PreservedState } from './preserved-state.js'
 import { LABEL_FILE, type ReplicaLabel, readLabel } from './replica-label.js'
 
@@ -42,15 +44,31 @@ export function directoryGeneration(directory: string): number {
   return Number(DIRECTORY_NAME.exec(basename(directory))?.[2] ?? 1)
 }
 
+/** Returns the name of the context that an entry of the event storage belongs to, and which generation of that name it is. */
+export function ownerOfDirectory(
+  entry: string,
+  renamed: readonly RenamedDirectory[] = []
+): { readonly name: string | undefined; readonly generation: number } {
+  const parse = (text: string) => ({
+    name: DIRECTORY_NAME.exec(text)?.[1],
+    generation: directoryGeneration(text)
+  })
+  const own = parse(entry)
+  return renamed.find(({ directory }) => isDeepStrictEqual(parse(directory), own)) ?? own
+}
+
 /** Lists the existing directories of all contexts that have had this name, newest first. Each is followed by the store set aside for it. */
 export async function listGenerations(
   { fs, directory }: Pick<ContextDirectoriesOptions, 'fs' | 'directory'>,
-  context: string
+  context: string,
+  renamed: readonly RenamedDirectory[] = []
 ): Promise<string[]> {
+  const stems = [context, ...renamed.flatMap(one => (one.name === context ? one.directory : []))]
+  const ownerOf = (entry: string) => ownerOfDirectory(entry, renamed)
   return (await fs.list(directory))
-    .filter(name => name.includes(context) && DIRECTORY_NAME.exec(name)?.[1] === context)
-    .sort((a, b) => directoryGeneration(b) - directoryGeneration(a))
-    .map(name => join(directory, name))
+    .filter(entry => stems.some(stem => entry.includes(stem)) && ownerOf(entry).name === context)
+    .sort((a, b) => ownerOf(b).generation - ownerOf(a).generation)
+    .map(entry => join(directory, entry))
 }
 
 /** Returns the directory into which a context's backup is restored. The files stay there until the context is created. */

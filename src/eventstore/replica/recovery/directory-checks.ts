@@ -8,7 +8,7 @@ import {
   listGenerations
 } from '../directory/context-directories.js'
 import { PreservedState } from '../directory/preserved-state.js'
-import { LABEL_FILE } from '../directory/replica-label.js'
+import { LABEL_FILE, readLabel } from '../directory/replica-label.js'
 import { unknownEventsError } from './event-recovery.js'
 
 export interface UnknownDirectoryOptions extends CoreDeps, Pick<CoreOptions, 'takeOverUnknown'> {
@@ -31,6 +31,12 @@ export async function adoptOrphanedDirectory(
   const own = await directories.resolve(directory)
   for (const other of await listGenerations({ fs, directory: dirname(own) }, name)) {
     if (!(await directories.holdsEvents(other))) continue
+    const owner = (await readLabel({ fs, directory: other }))?.name ?? name
+    if (owner !== name && other !== own) continue
+    if (owner !== name)
+      throw new StorageCorruptionError(
+        `${own} has the events of context ${owner}, which has had the name ${name} before a switch-over. Nothing was changed. Stop this node, and give each directory in ${dirname(own)} the name that its ${LABEL_FILE} states`
+      )
     if (other === own) return
     // A directory of an earlier generation does not imply lost metadata, because a deleted context may have left it behind.
     const isEarlier = directoryGeneration(other) <= directoryGeneration(own)

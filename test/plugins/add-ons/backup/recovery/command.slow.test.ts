@@ -38,8 +38,19 @@ await t.test('the guide works as shown, and the copy stores no field in clear', 
     localise
   }).finish()
   t.same(filesWith(server.directory, EMAIL), [])
+  await server.run(
+    'switch-context',
+    '-c',
+    'default',
+    '--to',
+    'default-replaced',
+    '--keep-as',
+    'recovered',
+    '--yes'
+  )
   await server.run('shred', '-c', 'recovered', 'bob', '--yes')
   t.same(await read('recovered', 2), [joined('ada').data, joined('bob', null).data])
+  await server.run('arm-context', '-c', 'recovered', '--yes')
   t.match(await run('recover-context -c default --into x --until 1h'), { errors: /No event precedes/ })
   t.match(await run('recover-context -c default --into x --until noon'), { errors: /--until must be/ })
 })

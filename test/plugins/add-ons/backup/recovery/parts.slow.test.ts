@@ -177,8 +177,8 @@ t.test('every feature has a row', async t => {
     builtInSchema()
       .all.map(({ name }) => name)
       .filter(name => !Object.values(PARTS).some(([part]) => part.name === name)),
-    ['aggregates', 'deletion'],
-    'except for the boundary of a conversion, which follows from the events, and deletion, which stores nothing'
+    ['aggregates', 'deletion', 'switchOver'],
+    'except for the boundary of a conversion, which follows from the events, deletion, which stores nothing, and the name revision, which binds only its own context'
   )
 })
 
