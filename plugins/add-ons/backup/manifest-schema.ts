@@ -58,6 +58,8 @@ const ClusterMetadata = Type.Object({
       metaData: TextMap,
       dcb: Optional(Flag),
       plugins: Optional(Plugins),
+      nameRevision: Optional(Id),
+      switched: Optional(Type.Object({ from: Text, keptAs: Text })),
       balanced: Optional(Type.Array(Type.Object({ name: Text, tokenStoreIdentifier: Text }))),
       processors: Optional(
         Type.Array(
@@ -103,6 +105,7 @@ const ClusterMetadata = Type.Object({
       })
     )
   ),
+  renamedDirectories: Optional(Type.Array(Type.Object({ directory: Text, name: Text, generation: Id }))),
   generations: Type.Object({})
 })
 

@@ -15,6 +15,7 @@ import { recoveryRoutes } from './recovery-routes.js'
 import { restoreRoutes } from './restore-routes.js'
 import { scrubRoutes } from './scrub-routes.js'
 import { statusRoute } from './status-route.js'
+import { switchOverRoute } from './switch-over-route.js'
 
 const PREFIX = 'axoniq.axonserver'
 
@@ -47,6 +48,7 @@ export const ROUTES_BINDING = contribute(
       }),
       ...clusterRoutes(administration, access),
       ...contextRoutes(administration, { developmentMode }),
+      switchOverRoute(administration, messaging),
       statusRoute({ messaging, eventStore }, () => administration.contexts().map(({ context }) => context)),
       ...localTokenRoutes(eventStore),
       ...groupRoutes(administration),

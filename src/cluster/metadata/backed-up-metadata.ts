@@ -19,6 +19,7 @@ import {
 import { toRecoveredContext } from './recovery-changes.js'
 import { type RestoreInventory, takeInventory } from './restore-inventory.js'
 import { CHANGE_SCHEMA, newestFeatureVersion } from './schema.js'
+import { withoutSwitchOver } from './switch-over-changes.js'
 
 /** What is restored. */
 export interface RestoreSelection {
@@ -79,7 +80,7 @@ export class BackedUpMetadata {
         .filter(({ name }) => name !== ADMIN_CONTEXT)
         .map(({ preserving: _, ...group }) => ({ ...group, revision: 0 })),
       contexts: state.contexts.map(({ founders: _, firstStore: _store, ...context }) => ({
-        ...toRecoveredContext(context),
+        ...toRecoveredContext(withoutSwitchOver(context)),
         settled: 0
       }))
     }

@@ -25,6 +25,7 @@ export interface OriginDeps extends Omit<BackupStorage, 'clock'> {
 
 export interface BackupOrigin extends CopyOrigin {
   readonly dcb: boolean
+  readonly properties: Readonly<Record<string, string>>
   readonly takenAtMs: number
   readonly cluster: string | undefined
   readonly group: number
@@ -65,6 +66,7 @@ export async function openBackupOrigin(
     }),
     keys: () => files.mergedKeys(saved, { fs, pause, pathPrefix: join(deps.scratch, 'changes') }),
     dcb: contexts.some(({ group, dcb }) => group === saved.group && dcb),
+    properties: contexts.find(({ group }) => group === saved.group)?.metaData ?? {},
     takenAtMs: manifest.takenAtMs,
     cluster
   }
