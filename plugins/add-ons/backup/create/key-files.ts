@@ -10,7 +10,7 @@ const DUMP_PER_CHANGE = 2
 
 /**
  * The files of one set of a context's keys: a dump, and the changes since. Once there are many changes, a new dump is written a few files at
- * a time, so that no backup takes much longer than the others (ADR 80).
+ * a time, so that no backup takes much longer than the others (ADR 79).
  */
 export class KeyFiles {
   private constructor(

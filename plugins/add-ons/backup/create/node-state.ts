@@ -150,7 +150,7 @@ function pinNewest(
   const contexts = new Map(
     pinned.contexts.map(({ group }) => {
       const { name, directory } = stored.get(group)!
-      const readers = new Set(eventStore.get(name).readers.map(({ reader }) => reader))
+      const readers = new Set(eventStore.find({ name, group })?.readers.map(({ reader }) => reader))
       return [group, { name, directory, readers: [...readers].slice(0, READERS_MAX) }]
     })
   )

@@ -63,7 +63,7 @@ const VALUES_MAX = 250_000
 /** A real page has more than 20 bytes for each value. */
 const PAGE_BYTES_PER_VALUE_MIN = 12
 
-/** Stores each backup as a manifest, and its files as blocks in a shared pool (ADR 69 and 80). Nothing in the bucket is trusted. */
+/** Stores each backup as a manifest, and its files as blocks in a shared pool (ADR 69 and 79). Nothing in the bucket is trusted. */
 export class BucketRepository implements BackupRepository {
   readonly isRemote = true
   /** The backups whose headers this instance has put into the cache. */

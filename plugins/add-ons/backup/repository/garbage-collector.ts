@@ -31,7 +31,7 @@ export function holdingsOf({ owner, format, dataKeys, contexts, pages = [] }: Ma
   return { owner, format, dataKeys, lists: [pages, ...lists] }
 }
 
-/** Deletes the blocks that no manifest names. The owner of a pool may do so after its backup, and anyone else under a lease (ADR 80). */
+/** Deletes the blocks that no manifest names. The owner of a pool may do so after its backup, and anyone else under a lease (ADR 79). */
 export class GarbageCollector {
   /** What to delete after the backup that this process is writing. */
   own: Sweep | undefined

@@ -31,7 +31,7 @@ const ABANDONED_MS = 2 * LEASE_MS
 const WAIT_MS_MAX = 30 * 60_000
 const POLL_MS = 1000
 
-/** The markers of all pools under one prefix (ADR 80). */
+/** The markers of all pools under one prefix (ADR 79). */
 export class PoolMarkers {
   readonly #url: string
 

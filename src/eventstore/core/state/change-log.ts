@@ -46,7 +46,7 @@ const MARKS_MAX = 8
 const VALUE_BYTES = 2000
 
 /**
- * Records the changes to a context's keys, so that a backup can copy those instead of all keys (ADR 80). A change is logged in the batch
+ * Records the changes to a context's keys, so that a backup can copy those instead of all keys (ADR 79). A change is logged in the batch
  * that makes it, so the log is complete after any crash. Nothing is logged for a context until a backup has set a mark.
  */
 export class ChangeLog {
