@@ -1,5 +1,5 @@
 import { basename, dirname } from 'node:path/posix'
-import { yieldToEventLoop } from '../../../../src/kernel/index.js'
+import { reasonOf, yieldToEventLoop } from '../../../../src/kernel/index.js'
 import { contextFiles, INCOMPLETE_FILE, type Manifest } from '../manifest.js'
 import { openBackup } from '../verify.js'
 import type { Holdings } from './backup-cache.js'
@@ -161,7 +161,11 @@ export class GarbageCollector {
         const isElsewhere = claims.has(name)
           ? claims.get(name) !== pool
           : error instanceof UnsealedBackupError
-        if (error instanceof BucketError || !isElsewhere) throw error
+        if (error instanceof BucketError) throw error
+        if (!isElsewhere)
+          throw new Error(
+            `No block can be deleted while a backup that may need it is unreadable. Supply its key, or delete it too. ${reasonOf(error)}`
+          )
       }
     }
     return live
