@@ -14,7 +14,8 @@ export function loadKeyring(settings: BackupSettings, readFile: ReadFile): Keyri
   const load = (property: string, value: string) => {
     const [, name] = SECRET_REFERENCE.exec(value) ?? []
     const path = name && join(settings.string('myelin.secrets.directory')!, name)
-    const secret = path ? readSecret(readFile, path, property) : value
+    // A variable that is filled from a file ends with a line break. The key must be the same in the list of former keys, which is trimmed.
+    const secret = path ? readSecret(readFile, path, property) : value.trim()
     if (secret.length >= KEY_CHARACTERS_MIN) return new BackupKey(secret)
     throw new Error(
       `${property} must be secret:FILE or a key, and a key must have at least ${KEY_CHARACTERS_MIN} characters. Create one with: openssl rand -base64 32`

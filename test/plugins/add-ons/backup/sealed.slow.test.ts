@@ -229,6 +229,7 @@ t.test('a backup key comes from a secret or a property, and no error quotes it',
     throw new Error('ENOENT')
   }
   t.equal(load('secret:backup').current!.id, load('', ['k'.repeat(32)]).all[0]!.id)
+  t.equal(load(`${'k'.repeat(32)}\n`).current!.id, load('secret:backup').current!.id)
   t.throws(() => load('hunter2'), /^(?!.*hunter2)myelin.backup.key must .* at least 32 characters/)
   t.throws(() => load('', ['secret:gone']), /former-keys names a secret that cannot be read.*\/secrets\/gone/)
 })
