@@ -1,4 +1,5 @@
 import { basename, dirname } from 'node:path'
+import { reasonOf } from '../../../src/kernel/index.js'
 import { hasManifest, INCOMPLETE_FILE } from './manifest.js'
 import { type BackupRepository, skipUnreadable } from './repository/backup-repository.js'
 import { BLOCKS_DIRECTORY } from './repository/block-pool.js'
@@ -29,6 +30,17 @@ export async function deleteBackup(repository: BackupRepository, directory: stri
       `${directory} is not a readable backup. Nothing was deleted. If it was one, remove the directory yourself`
     )
   const owner = header?.owner ?? (await repository.incompleteOwner(directory))
-  const remove = async () => (isPool ? undefined : repository.remove(directory, owner))
-  await (repository.altering?.([directory], false, remove) ?? remove())
+  let isRemoved = false
+  const remove = async () => {
+    if (isPool) return
+    await repository.remove(directory, owner)
+    isRemoved = true
+  }
+  await (repository.altering?.([directory], false, remove) ?? remove()).catch((error: unknown) => {
+    if (!isRemoved) throw error
+    // Refusing at the start would leave no way to delete two backups whose key is lost.
+    throw new Error(
+      `${directory} is no longer a backup, but its blocks remain until you fix the following and run the command again: ${reasonOf(error)}`
+    )
+  })
 }
