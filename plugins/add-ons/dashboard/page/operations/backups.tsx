@@ -18,7 +18,8 @@ const STATES = {
   reduced: ['works', 'Reduced'],
   running: ['works', 'Running'],
   incomplete: ['degraded', 'Incomplete'],
-  unreadable: ['broken', 'Unreadable']
+  unreadable: ['broken', 'Unreadable'],
+  unsealed: ['degraded', 'Not sealed']
 } as const
 
 /** The members of the response of `GET /v1/backups` that this view uses. */
@@ -48,7 +49,10 @@ export function Backups({ state }: { state: State }) {
       >
         {state.mayAdminister && <StartBackup state={state} />}
       </Heading>
-      <Findings kinds={['backupFailed', 'backupLacksContext', 'backupOverdue']} state={state} />
+      <Findings
+        kinds={['backupFailed', 'backupLacksContext', 'backupOverdue', 'backupUnsealed']}
+        state={state}
+      />
       <Loaded<BackupStatus> path="v1/backups">
         {status => (
           <>
@@ -144,12 +148,15 @@ function scheduleOf(schedule: BackupList['schedule']) {
   )
 }
 
-function stateOf({ state, problem, removedContexts, retained }: BackupEntry) {
+function stateOf({ folder, state, problem, removedContexts, retained }: BackupEntry) {
   const [severity, text] = STATES[state]
+  const advice = folder.includes('://')
+    ? 'Unless a node is writing it, remove it with myelin backup delete'
+    : 'To resume it, back up to the same directory'
   return (
     <>
       <Status is={severity}>{text}</Status>
-      <small>{state === 'incomplete' ? 'To resume it, back up to the same directory' : problem}</small>
+      <small>{state === 'incomplete' ? advice : problem}</small>
       {removedContexts && <small>Pruning removed {formatNames(removedContexts)}</small>}
       {retained && <small>{retained}</small>}
     </>
