@@ -48,7 +48,7 @@ primaries:
     enabled: false
     size: 40Gi
     storageClass: ""
-    # s3://BUCKET/PREFIX sends the scheduled backups to a bucket, with or without that volume.
+    # s3://BUCKET/PREFIX sends the scheduled backups to a bucket, with or without that volume. It needs backupKey.
     destination: ""
     # A cron expression, or "" for no scheduled backups. It needs the volume or a destination.
     schedule: "0 2 * * *"
@@ -56,6 +56,10 @@ primaries:
     timeZone: UTC
     # The number of scheduled backups to retain.
     keep: 7
+    # The number of hours, days and months whose last backup is retained too.
+    keepHourly: 0
+    keepDaily: 0
+    keepMonthly: 0
   # With a lower memory limit, a node lowers its own limits. See deploy/README.md.
   resources:
     requests: { cpu: "1", memory: 3Gi }
@@ -83,6 +87,9 @@ backupNodes:
     schedule: "0 2 * * *"
     timeZone: UTC
     keep: 7
+    keepHourly: 0
+    keepDaily: 0
+    keepMonthly: 0
   resources:
     requests: { cpu: 500m, memory: 1536Mi }
     limits: { memory: 1536Mi }
@@ -99,6 +106,11 @@ s3:
   # A secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Not needed if the service account has access.
   existingSecret: ""
 
+# Encrypts and authenticates the backups in a bucket. To do without, set myelin.backup.allow-unsealed in `properties`.
+backupKey:
+  # A secret with the key backup-key. After a rotation, it also has former-backup-keys, which are separated by commas.
+  existingSecret: ""
+
 # Creates the cluster from a backup, if the volumes of all pods are empty. An existing cluster is never changed.
 restore:
   # The s3:// URL of a backup, or its path in extraVolumeMounts.
@@ -107,6 +119,8 @@ restore:
   latest: false
   # Also restores contexts whose earliest events were deleted by retention.
   allowDeletedEvents: false
+  # Accepts a backup in a bucket that was taken without a backup key, and that anyone who can write to the bucket may have changed.
+  allowUnsealed: false
 
 # "required" never puts two pods of the release on one machine. "preferred" does if it must, which suits only a test cluster.
 antiAffinity: required

@@ -16,8 +16,11 @@ const properties = (manifests: Manifest[]) =>
   parse(ofKind(manifests, 'ConfigMap')[0]!.data['axonserver.yml']!)
 
 const accessControl = { enabled: true, existingSecret: 'tokens' }
+const backupKey = { existingSecret: 'backup' }
+const inBucket = { backups: { destination: 's3://backups' } }
 const EVERYTHING = {
   accessControl,
+  backupKey,
   tls: { enabled: true, clientAuth: 'require', certManager: { issuerRef: { name: 'ca' } } },
   backupNodes: { replicaCount: 2, role: 'ACTIVE_BACKUP' },
   service: { type: 'LoadBalancer' },
@@ -25,7 +28,7 @@ const EVERYTHING = {
   networkPolicy: { enabled: true, monitoring: [{ namespaceSelector: {} }] },
   topologySpreadConstraints: [{ topologyKey: 'zone', maxSkew: 1, whenUnsatisfiable: 'DoNotSchedule' }],
   commonLabels: { team: 'shop', 'app.kubernetes.io/name': 'other', 'app.kubernetes.io/component': 'other' },
-  restore: { from: 's3://backups/scheduled', latest: true, allowDeletedEvents: true },
+  restore: { from: 's3://backups/scheduled', latest: true, allowDeletedEvents: true, allowUnsealed: true },
   monitoring: {
     serviceMonitor: { enabled: true, tokenSecret: 'prometheus' },
     prometheusRule: { enabled: true }
@@ -103,10 +106,79 @@ t.test('the secret properties are refused, unless they come from the environment
   t.has(properties(render({ properties: allowed })), allowed)
 })
 
+t.test('a new release with a bucket needs a backup key, unless it opts out', options, async t => {
+  const restore = { from: 's3://backups/monday' }
+  const fromSecret = { valueFrom: { secretKeyRef: { name: 'own', key: 'key' } } }
+  const choices = [
+    { backupKey },
+    { extraEnv: [{ name: 'MYELIN_BACKUP_KEY', ...fromSecret }] },
+    { properties: { 'myelin.backup.allow-unsealed': true } }
+  ]
+  for (const values of [
+    { primaries: inBucket },
+    { backupNodes: { ...inBucket, replicaCount: 1 } },
+    { restore }
+  ]) {
+    t.throws(() => render(values), /s3:.* need a backup key.*backupKey.existingSecret/)
+    for (const choice of choices) t.doesNotThrow(() => render({ ...values, ...choice }))
+  }
+  const unsealed = { restore: { ...restore, allowUnsealed: true } }
+  for (const values of [unsealed, { restore: { from: '/backup' } }, { backupNodes: inBucket }])
+    t.doesNotThrow(() => render(values), JSON.stringify(values))
+  for (const values of [
+    { primaries: inBucket, ...unsealed },
+    { primaries: inBucket, properties: { 'myelin.backup.allow-unsealed': 'false' } },
+    { properties: { 'myelin.backup.destination': 's3://backups' } }
+  ])
+    t.throws(() => render(values), /need a backup key/, JSON.stringify(values))
+})
+
+t.test('a release of 0.5 is upgraded with its values', options, async t => {
+  // With --reuse-values, the values that the earlier chart lacks have no defaults. A null has the same effect.
+  const backups = { ...inBucket.backups, keepHourly: null, keepDaily: null, keepMonthly: null }
+  const restore = { from: 's3://backups/monday' }
+  for (const values of [
+    { primaries: inBucket, restore },
+    { primaries: { backups }, restore: { ...restore, allowUnsealed: null }, backupKey: null }
+  ]) {
+    const manifests = render(values, 'myelin', 'events', '--is-upgrade')
+    t.equal(properties(manifests)['myelin.backup.destination'], 's3://backups')
+    t.notMatch(JSON.stringify(manifests), /unsealed|BACKUP_KEY|keep-|null/)
+  }
+})
+
+t.test('every container gets the backup keys from their secret', options, async t => {
+  const containers = ofKind(render(EVERYTHING), 'StatefulSet').flatMap(({ spec: { template } }) => [
+    ...template.spec.containers,
+    ...(template.spec.initContainers ?? [])
+  ])
+  t.equal(containers.length, 3)
+  for (const { env } of containers)
+    t.same(
+      env!
+        .filter(({ name }) => name.startsWith('MYELIN_BACKUP'))
+        .map(({ name, valueFrom }) => [name, valueFrom!.secretKeyRef]),
+      [
+        ['MYELIN_BACKUP_KEY', { name: 'backup', key: 'backup-key' }],
+        ['MYELIN_BACKUP_FORMER_KEYS', { name: 'backup', key: 'former-backup-keys', optional: true }]
+      ]
+    )
+})
+
+t.test('a schedule can retain hourly, daily and monthly backups', options, async t => {
+  const backups = { enabled: true, keepHourly: 24, keepDaily: 7, keepMonthly: 12 }
+  t.has(properties(render({ primaries: { backups } })), {
+    'myelin.backup.keep-hourly': 24,
+    'myelin.backup.keep-daily': 7,
+    'myelin.backup.keep-monthly': 12
+  })
+})
+
 t.test('the chart and the node agree on schedules', options, async t => {
   const checks = [
     (schedule: string) => parseSchedule(schedule, Date.now()),
-    (schedule: string) => render({ primaries: { backups: { destination: 's3://backups', schedule } } })
+    (schedule: string) =>
+      render({ backupKey, primaries: { backups: { destination: 's3://backups', schedule } } })
   ]
   const valid = ['@daily', '*/60 08 1-5/2,23 * JAN-dec FRI-SUN', '0 0 29 2 *', '0 0 31 2,3 *']
   const invalid = [
@@ -158,7 +230,10 @@ t.test('during a restore, no pod bootstraps an empty cluster', options, async t 
     ofKind(manifests, 'StatefulSet').map(({ spec }) =>
       spec.template.spec.initContainers?.[0].args?.join(' ')
     ),
-    ['backup restore s3://backups/scheduled --bootstrap --latest --allow-incomplete', undefined]
+    [
+      'backup restore s3://backups/scheduled --bootstrap --latest --allow-incomplete --allow-unsealed',
+      undefined
+    ]
   )
 })
 

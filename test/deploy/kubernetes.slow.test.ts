@@ -16,6 +16,7 @@ const options = { skip: missingProgram('helm', 'setpriv', 'weed') ?? Namespaces.
 const SERVER = 'myelin.events.svc.cluster.local:8124'
 const PODS = ['myelin-0', 'myelin-1', 'myelin-2']
 const PRIMARIES = PODS.map(name => `${name}:PRIMARY`)
+const BACKUP_KEY = 'the-first-backup-key-of-this-cluster'
 
 t.setTimeout(900_000)
 
@@ -29,12 +30,17 @@ t.test('a cluster with TLS and access control', options, async t => {
     accessControl: { enabled: true, existingSecret: 'tokens' },
     tls: { enabled: true, certManager: { issuerRef: { name: 'ca' } } },
     monitoring: { serviceMonitor: { enabled: true, tokenSecret: 'prometheus' } },
-    primaries: { backups: { destination, schedule: '*/10 * * * * *', timeZone: 'Europe/Berlin' } },
+    primaries: {
+      backups: { destination, schedule: '*/10 * * * * *', timeZone: 'Europe/Berlin', keepDaily: 2 }
+    },
+    backupKey: { existingSecret: 'backup' },
     s3: { region: 'eu-central-1', endpoint: bucket.env.AWS_ENDPOINT_URL, existingSecret: 'bucket' }
   }
   kubernetes.apply([
     ...render(values),
     secret('bucket', bucket.env),
+    // A secret that was created from a file ends with a line break.
+    secret('backup', { 'backup-key': `${BACKUP_KEY}\n` }),
     secret('tokens', { 'internal-token': 'a-long-random-secret' })
   ])
   const ca = issueCertificates(kubernetes)
@@ -99,6 +105,13 @@ t.test('a cluster with TLS and access control', options, async t => {
     return pod
   }
   await Promise.all(PODS.map(destroy))
+  // After this rotation, only a former key opens the backups.
+  kubernetes.apply([
+    secret('backup', {
+      'backup-key': 'the-second-backup-key-of-this-cluster',
+      'former-backup-keys': BACKUP_KEY
+    })
+  ])
   kubernetes.apply(render({ ...values, restore: { from: `${destination}/scheduled`, latest: true } }))
   await startAlone()
   t.equal(await kubernetes.deletePod('myelin-0'), 143, 'stops a restore on SIGTERM')

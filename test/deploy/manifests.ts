@@ -110,8 +110,15 @@ export function helm(args: readonly string[], values: object): string {
 }
 
 /** Renders the chart as a release. */
-export function render(values: object, release = 'myelin', namespace = 'events'): Manifest[] {
-  const documents = parseAllDocuments(helm(['template', release, CHART, '--namespace', namespace], values))
+export function render(
+  values: object,
+  release = 'myelin',
+  namespace = 'events',
+  ...flags: string[]
+): Manifest[] {
+  const documents = parseAllDocuments(
+    helm(['template', release, CHART, '--namespace', namespace, ...flags], values)
+  )
   for (const { errors } of documents) if (errors.length > 0) throw errors[0]
   return documents.map(document => document.toJS() as Manifest).filter(Boolean)
 }

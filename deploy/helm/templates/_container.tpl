@@ -48,6 +48,14 @@ env:
       secretKeyRef: { name: {{ quote $secret }}, key: {{ . }} }
   {{- end }}
   {{- end }}
+  {{- with (.Values.backupKey).existingSecret }}
+  - name: MYELIN_BACKUP_KEY
+    valueFrom:
+      secretKeyRef: { name: {{ quote . }}, key: backup-key }
+  - name: MYELIN_BACKUP_FORMER_KEYS
+    valueFrom:
+      secretKeyRef: { name: {{ quote . }}, key: former-backup-keys, optional: true }
+  {{- end }}
   {{- with .Values.extraEnv }}
   {{- toYaml . | nindent 2 }}
   {{- end }}

@@ -84,7 +84,7 @@ spec:
     # Does nothing, except on an empty pod 0 whose peers are all empty too.
     - name: restore
       {{- with .Values.restore }}
-      args: {{ list "backup" "restore" .from "--bootstrap" (ternary "--latest" "" .latest) (ternary "--allow-incomplete" "" .allowDeletedEvents) | compact | toJson }}
+      args: {{ list "backup" "restore" .from "--bootstrap" (ternary "--latest" "" .latest) (ternary "--allow-incomplete" "" .allowDeletedEvents) (and .allowUnsealed "--allow-unsealed") | compact | toJson }}
       {{- end }}
       {{- include "myelin.container" $ | nindent 6 }}
   {{- end }}

@@ -39,6 +39,11 @@ myelin.backup.destination: {{ quote . }}
 myelin.backup.schedule: {{ quote . }}
 myelin.backup.time-zone: {{ quote $set.backups.timeZone }}
 myelin.backup.keep: {{ int $set.backups.keep }}
+{{- range $period := list "Hourly" "Daily" "Monthly" }}
+{{- with get $set.backups (print "keep" $period) }}
+myelin.backup.keep-{{ lower $period }}: {{ int . }}
+{{- end }}
+{{- end }}
 {{- end }}
 {{- end }}
 {{- if .Values.accessControl.enabled }}

@@ -1,3 +1,4 @@
+{{- include "myelin.checkBackupKey" . }}
 {{- range $set := include "myelin.nodeSets" . | fromJsonArray }}
 {{- if $set.replicaCount }}
 ---
