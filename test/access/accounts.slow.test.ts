@@ -16,7 +16,8 @@ const PROPERTIES = {
   [`${ACCESS}.enabled`]: 'true',
   [`${ACCESS}.admin-token`]: tokenOf('admin'),
   [`${ACCESS}.internal-token`]: tokenOf('nodes'),
-  'myelin.backup.destination': 's3://backups/shop'
+  'myelin.backup.destination': 's3://backups/shop',
+  'myelin.backup.key': 'a-backup-key-of-at-least-32-characters'
 }
 
 t.setTimeout(300_000)

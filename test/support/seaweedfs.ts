@@ -3,7 +3,14 @@ import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { CreateBucketCommand, PutObjectCommand, S3Client } from '@aws-sdk/client-s3'
+import {
+  CreateBucketCommand,
+  DeleteObjectCommand,
+  GetObjectCommand,
+  PutObjectCommand,
+  paginateListObjectsV2,
+  S3Client
+} from '@aws-sdk/client-s3'
 import { freePorts } from './free-ports.js'
 import { killOnExit } from './process-guard.js'
 import { until } from './until.js'
@@ -17,6 +24,11 @@ export interface SeaweedFs {
   readonly port: number
   /** The variables with which a node reaches it. */
   readonly env: Readonly<Record<string, string>>
+  /** Returns the URLs of all objects under a URL. */
+  list(url: string): Promise<string[]>
+  /** Returns the URLs of the objects under a URL that have a text in their name or content. */
+  objectsWith(url: string, text: string): Promise<string[]>
+  delete(url: string): Promise<void>
   stop(): Promise<void>
 }
 
@@ -51,16 +63,17 @@ export async function startSeaweedFs(host = '127.0.0.1'): Promise<SeaweedFs> {
   })
   killOnExit(child)
   const exited = once(child, 'exit')
+  const endpoint = `http://${host}:${ports[0]}`
+  const credentials = { accessKeyId: ACCESS_KEY, secretAccessKey: SECRET_KEY }
+  const client = new S3Client({ endpoint, credentials, region: 'us-east-1', forcePathStyle: true })
   const stop = async () => {
+    client.destroy()
     child.kill('SIGKILL')
     await exited
     rmSync(directory, { recursive: true })
     for (const [i, service] of ['s3', 'master', 'volume', 'filer'].entries())
       rmSync(`/tmp/seaweedfs-${service}-grpc-${ports[2 * i + 1]}.sock`, { force: true })
   }
-  const endpoint = `http://${host}:${ports[0]}`
-  const credentials = { accessKeyId: ACCESS_KEY, secretAccessKey: SECRET_KEY }
-  const client = new S3Client({ endpoint, credentials, region: 'us-east-1', forcePathStyle: true })
   try {
     await until('SeaweedFS stores objects', async () => {
       await client.send(new CreateBucketCommand({ Bucket: BUCKET })).catch(() => {})
@@ -71,9 +84,33 @@ export async function startSeaweedFs(host = '127.0.0.1'): Promise<SeaweedFs> {
   } catch (error) {
     await stop()
     throw error
-  } finally {
-    client.destroy()
   }
   const env = { AWS_ENDPOINT_URL: endpoint, AWS_ACCESS_KEY_ID: ACCESS_KEY, AWS_SECRET_ACCESS_KEY: SECRET_KEY }
-  return { port: ports[0]!, env, stop }
+  return { port: ports[0]!, env, stop, ...objectAccess(client) }
+}
+
+function objectAccess(client: S3Client): Pick<SeaweedFs, 'list' | 'objectsWith' | 'delete'> {
+  const root = `s3://${BUCKET}/`
+  const objectAt = (url: string) => ({ Bucket: BUCKET, Key: url.slice(root.length) })
+  const list = async (url: string) => {
+    const pages = paginateListObjectsV2({ client }, { Bucket: BUCKET, Prefix: `${objectAt(url).Key}/` })
+    return (await Array.fromAsync(pages)).flatMap(({ Contents = [] }) =>
+      Contents.map(({ Key }) => root + Key)
+    )
+  }
+  return {
+    list,
+    async objectsWith(url, text) {
+      const found: string[] = []
+      for (const object of await list(url)) {
+        const { Body } = await client.send(new GetObjectCommand(objectAt(object)))
+        if (Buffer.from(await Body!.transformToByteArray()).includes(text) || object.includes(text))
+          found.push(object)
+      }
+      return found
+    },
+    async delete(url) {
+      await client.send(new DeleteObjectCommand(objectAt(url)))
+    }
+  }
 }

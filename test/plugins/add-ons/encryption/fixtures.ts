@@ -35,8 +35,8 @@ export async function emails(url: string, aggregateId: string, path = 'events'):
 }
 
 /** Appends the first event of an aggregate. */
-export async function register(url: string, id: string, email: string): Promise<void> {
-  const payload = { type: 'Joined', data: JSON.stringify({ email }) }
+export async function register(url: string, id: string, email: string, type = 'Joined'): Promise<void> {
+  const payload = { type, data: JSON.stringify({ email }) }
   const messages = [{ aggregateType: 'Member', aggregateIdentifier: id, aggregateSequenceNumber: 0, payload }]
   const response = await fetch(`${url}/v1/events`, {
     method: 'POST',

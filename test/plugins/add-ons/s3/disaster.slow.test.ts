@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto'
+import { readdirSync } from 'node:fs'
 import t from 'tap'
 import type { BackupReport } from '../../../../plugins/add-ons/backup/backup-status.js'
 import type { BackupList } from '../../../../src/api/index.js'
@@ -8,6 +9,7 @@ import { runMyelin } from '../../../support/command-line.js'
 import { filesWith } from '../../../support/files-with.js'
 import { ACCESS_KEY, BUCKET, SECRET_KEY, startSeaweedFs } from '../../../support/seaweedfs.js'
 import { inheritedEnvironment } from '../../../support/server-process.js'
+import { testDirectory } from '../../../support/test-directory.js'
 import { until } from '../../../support/until.js'
 import { emails, register, withSecret } from '../encryption/fixtures.js'
 import { type Fault, FaultProxy, s3Error } from './fault-proxy.js'
@@ -15,6 +17,9 @@ import { type Fault, FaultProxy, s3Error } from './fault-proxy.js'
 const DESTINATION = `s3://${BUCKET}/shop`
 const NODES = ['a', 'b', 'c']
 const PLUGINS = { 'myelin.plugins': '+encryption' }
+const KEY = 'the-backup-key-of-the-shop-cluster'
+/** Neither is encrypted on the nodes. */
+const [PAYLOAD, ACCOUNT] = ['a-payload-in-clear', 'an-account-in-clear']
 const SCHEDULE = {
   'myelin.backup.schedule': '*/2 * * * * *',
   'myelin.backup.keep': '2',
@@ -22,20 +27,30 @@ const SCHEDULE = {
 }
 const FAULTS: readonly Fault[] = ['cut', 'corrupt', 'delay', s3Error(503, 'SlowDown')]
 
+t.setTimeout(600_000)
+
 t.test('a cluster with backups in a bucket', { skip: missingProgram('weed') ?? false }, async t => {
+  t.setTimeout(600_000)
   const seaweed = await startSeaweedFs()
   t.teardown(() => seaweed.stop())
   const proxy = await FaultProxy.start(t, seaweed.port)
-  Object.assign(inheritedEnvironment, seaweed.env, { AWS_ENDPOINT_URL: `http://127.0.0.1:${proxy.port}` })
+  Object.assign(inheritedEnvironment, seaweed.env, {
+    AWS_ENDPOINT_URL: `http://127.0.0.1:${proxy.port}`,
+    MYELIN_BACKUP_KEY: KEY
+  })
   /** Gives each of the `FAULTS` to one of the next blocks. */
   const disturb = () => {
     const left = [...FAULTS]
     proxy.fault = request => (request.includes('/_blocks/') ? left.shift() : undefined)
   }
   const createCluster = () => {
-    const nodes = new ClusterProcesses({ ...PLUGINS, 'myelin.backup.time-percent': '100' })
+    const nodes = new ClusterProcesses({
+      ...PLUGINS,
+      'myelin.backup.key': 'secret:backup',
+      'myelin.backup.time-percent': '100'
+    })
     t.teardown(() => nodes.remove())
-    for (const node of NODES) withSecret(nodes.directory(node))
+    for (const node of NODES) withSecret(withSecret(nodes.directory(node)), KEY, 'backup')
     return nodes
   }
   const old = createCluster()
@@ -102,7 +117,42 @@ t.test('a cluster with backups in a bucket', { skip: missingProgram('weed') ?? f
     await earlier
   })
 
-  await t.test('returns after the loss of all nodes, with its events and without shredded data', async t => {
+  await t.test('has no payload or account in clear in the bucket', async t => {
+    await register(old.server('c').url, 'visitor', PAYLOAD, 'Visited')
+    await old.succeed('c', 'register-application', '-a', ACCOUNT, '-r', 'ADMIN')
+    await old.succeed('c', ...create)
+    const { folder } = JSON.parse(await old.succeed('c', 'backup', 'create', 'local', '-o', 'json'))
+    for (const text of [PAYLOAD, ACCOUNT]) {
+      t.not(filesWith(folder, text).length, 0, 'as a backup on the disk has')
+      t.same(await seaweed.objectsWith(DESTINATION, text), [])
+    }
+  })
+
+  await t.test('opens its backups only with their key', async t => {
+    const { folder } = (await list(DESTINATION)).find(({ state }) => state === 'current')!
+    const directory = testDirectory(t, {})
+    const refusal = /is sealed with the key [0-9a-f]{16}, which is neither myelin.backup.key nor/
+    t.teardown(() => void Object.assign(inheritedEnvironment, { MYELIN_BACKUP_KEY: KEY }))
+    for (const key of [undefined, `not-${KEY}`]) {
+      inheritedEnvironment.MYELIN_BACKUP_KEY = key
+      for (const args of [
+        ['verify', folder],
+        ['restore', folder, '--allow-unsealed'],
+        ['restore', DESTINATION, '--latest']
+      ])
+        t.match(
+          await runMyelin(['backup', ...args], directory),
+          { exitCode: 1, errors: refusal },
+          args.join(' ')
+        )
+      t.match(await runMyelin(['backup', 'list', DESTINATION]), { output: / unreadable /, errors: refusal })
+    }
+    t.same(readdirSync(directory), [])
+    inheritedEnvironment.MYELIN_BACKUP_KEY = KEY
+    t.match(await runMyelin(['backup', 'verify', folder]), { exitCode: 0, output: /intact and authentic/ })
+  })
+
+  await t.test('lists the backups from before a shred as copies', async t => {
     await old.server('c').stop()
     disturb()
     await old.start('c', { properties: SCHEDULE })
@@ -119,7 +169,43 @@ t.test('a cluster with backups in a bucket', { skip: missingProgram('weed') ?? f
     await old.succeed('a', 'shred', 'member-0', '--yes')
     await appendUntilBackedUp()
     t.match((await old.run('a', 'erasures')).output, `backup ${DESTINATION}/manual/`)
+  })
+
+  await t.test('deletes backups with their blocks, even if the manifest is gone', async t => {
+    const copies = async () => (await old.run('a', 'erasures')).output
+    const deleteBackup = async (folder: string) =>
+      t.match(await runMyelin(['backup', 'delete', folder, '--yes']), {
+        exitCode: 0,
+        output: `Deleted ${folder}`
+      })
+    const { folder } = JSON.parse(await old.succeed('c', ...create)) as BackupReport
+    const [, ...earlier] = await list(`${DESTINATION}/manual`)
+    t.match(await runMyelin(['backup', 'delete', folder]), { errors: /--yes/ })
+    inheritedEnvironment.MYELIN_BACKUP_KEY = undefined
+    t.match(await runMyelin(['backup', 'delete', earlier[0]!.folder, '--yes']), {
+      exitCode: 1,
+      errors: /is no longer a backup, but its blocks remain .* is sealed with the key/s
+    })
+    inheritedEnvironment.MYELIN_BACKUP_KEY = KEY
+    for (const backup of earlier) await deleteBackup(backup.folder)
+    t.match(await runMyelin(['backup', 'verify', folder]), { exitCode: 0 }, 'but keeps the shared blocks')
+    t.notMatch(await copies(), `${DESTINATION}/manual/`)
+
+    for (const url of await seaweed.list(folder)) await seaweed.delete(url)
+    t.same(
+      (await list(`${DESTINATION}/manual`)).map(({ folder, state }) => [folder, state]),
+      [[folder, 'incomplete']]
+    )
+    t.match(await copies(), `backup ${folder}`)
+    await deleteBackup(folder)
+    t.same(await seaweed.list(`${DESTINATION}/manual`), [])
+    t.same(await list(`${DESTINATION}/manual`), [])
+    t.notMatch(await copies(), `${DESTINATION}/manual/`)
+  })
+
+  await t.test('returns after the loss of all nodes, with its events and without shredded data', async t => {
     await old.remove()
+    for (const text of [PAYLOAD, ACCOUNT]) t.same(await seaweed.objectsWith(DESTINATION, text), [])
 
     const restored = createCluster()
     const { internal } = await restored.ports('a')
@@ -139,7 +225,13 @@ t.test('a cluster with backups in a bucket', { skip: missingProgram('weed') ?? f
     for (const [id, { email, atMs }] of acknowledged)
       if (atMs < takenAtMs)
         t.ok((await emails(restored.server('b').url, id))[0] === (id === 'member-0' ? null : email), id)
+    t.same(await emails(restored.server('b').url, 'visitor'), [PAYLOAD])
+    t.match(await restored.succeed('b', 'applications'), ACCOUNT)
     await register(restored.server('c').url, 'newcomer', 'new@plaintext.example')
     t.same(filesWith(restored.directory('a'), 'plaintext.example'), [])
   })
 })
+
+async function list(url: string): Promise<BackupList['backups']> {
+  return (JSON.parse((await runMyelin(['backup', 'list', url, '-o', 'json'])).output) as BackupList).backups
+}

@@ -62,6 +62,7 @@ t.test('a provider that demands an addressing style and server-side encryption',
     AWS_ACCESS_KEY_ID: 'key',
     AWS_SECRET_ACCESS_KEY: 'secret',
     AWS_CONFIG_FILE: join(root, 'profile'),
+    MYELIN_BACKUP_KEY: 'a-backup-key-of-at-least-32-characters',
     NO_PROXY: '*',
     no_proxy: '*',
     NODE_OPTIONS: `--require ${join(root, 'dns.cjs')}`
