@@ -112,7 +112,7 @@ export {
 export type { TransformationSummary } from './features/transformations/transformation-summary.js'
 export { READ_TASKS } from './read-tasks.js'
 export { type MergeOptions, mergeKeyChanges } from './replica/backup/merge-key-changes.js'
-export type { EarlierKeys, KeyChunk, PinnedKeys } from './replica/backup/pinned-keys.js'
+export type { EarlierKeys, PinnedKeys } from './replica/backup/pinned-keys.js'
 export type {
   FindEarlierKeys,
   PinnedContext,

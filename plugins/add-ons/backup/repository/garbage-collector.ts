@@ -1,12 +1,11 @@
 import { basename, dirname } from 'node:path/posix'
-import { reasonOf, yieldToEventLoop } from '../../../../src/kernel/index.js'
+import { type Clock, reasonOf, yieldToEventLoop } from '../../../../src/kernel/index.js'
 import { contextFiles, INCOMPLETE_FILE, type Manifest } from '../manifest.js'
 import { openBackup } from '../verify.js'
-import type { Holdings } from './backup-cache.js'
+import type { BackupCache, Holdings } from './backup-cache.js'
 import { type BackupRepository, BucketError, skipUnreadable } from './backup-repository.js'
 import { BLOCKS_DIRECTORY, BlockPool, parseBlock, poolNameOf, TRANSFERS_MAX } from './block-pool.js'
 import type { Bucket } from './bucket.js'
-import type { BucketOptions } from './bucket-repository.js'
 import { UnsealedBackupError } from './manifest-object.js'
 import { oldBlocksOf } from './old-block-pool.js'
 import { type Marker, PoolMarkers } from './pool-markers.js'
@@ -39,7 +38,7 @@ export class GarbageCollector {
   constructor(
     private readonly repository: BackupRepository,
     private readonly bucket: Bucket,
-    private readonly options: Pick<BucketOptions, 'cache' | 'clock'>
+    private readonly options: { readonly cache: BackupCache; readonly clock: Clock }
   ) {}
 
   /** See `BackupRepository.altering`. A directory may also be a pool. */

@@ -1,6 +1,5 @@
 import { Mutex } from '../../../kernel/index.js'
 import { type KeyValueBatch, type KeyValueStore, StorageFullError } from '../../../storage/index.js'
-import type { StateSchema } from '../state-schema.js'
 import { encodeKeyChange, toRelativeKey } from './key-values.js'
 import { BUCKET_BYTES, bucketForContext, encodeSortable, KeyKind } from './keys.js'
 import { purgeRange } from './purge.js'
@@ -59,7 +58,7 @@ export class ChangeLog {
 
   constructor(
     private readonly inner: KeyValueStore,
-    { keyKinds, eventKeyKinds }: Pick<StateSchema, 'keyKinds' | 'eventKeyKinds'>,
+    { keyKinds, eventKeyKinds }: Record<'keyKinds' | 'eventKeyKinds', readonly number[]>,
     private readonly bytesMax = BYTES_MAX
   ) {
     for (const kind of keyKinds) this.#sets[kind] = eventKeyKinds.includes(kind) ? 'erasable' : 'other'
