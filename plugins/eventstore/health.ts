@@ -1,4 +1,9 @@
-import { type EventStore, scheduleFeature, snapshotFeature } from '../../src/eventstore/index.js'
+import {
+  type EventStore,
+  scheduleFeature,
+  snapshotFeature,
+  switchOverFeature
+} from '../../src/eventstore/index.js'
 import { type HealthCheck, healthOf, type Problem } from '../../src/kernel/index.js'
 import { SchedulerMode } from '../../src/wire/generated/schedules.js'
 
@@ -27,7 +32,8 @@ export function eventStoreHealth(eventStore: EventStore): HealthCheck {
       if (lowDiskSpaceReason !== undefined) problems.push(rejectedWrites(lowDiskSpaceReason))
       for (const store of eventStore.stores()) {
         const { mode, isDisarmedCopy } = store.feature(scheduleFeature)
-        if (isDisarmedCopy) problems.push(disarmedCopy(store.name))
+        if (isDisarmedCopy)
+          problems.push(disarmedCopy(store.name, store.feature(switchOverFeature).isChangingName))
         else if (mode === SchedulerMode.DISARMED) problems.push(disarmedSchedules(store.name))
       }
       return healthOf(problems, details)
@@ -63,7 +69,7 @@ function disarmedSchedules(context: string): Problem {
   }
 }
 
-function disarmedCopy(context: string): Problem {
+function disarmedCopy(context: string, isChangingName: boolean): Problem {
   return {
     kind: 'copyDisarmed',
     severity: 'degraded',
@@ -71,8 +77,10 @@ function disarmedCopy(context: string): Problem {
     isClusterWide: true,
     title: `Context ${context} is a disarmed copy`,
     meaning: 'It publishes no scheduled events, and its plugins, such as a webhook, send nothing',
-    remedy:
-      'Delete it when you no longer need it. To put it in the place of another context, use "myelin switch-context". If no other context does its work, arm it',
+    // An operator who looks during a switch-over must not be told to delete the context that the applications use.
+    remedy: isChangingName
+      ? 'A switch-over arms it when it finishes. If none is running, and no other context does its work, arm it'
+      : 'Delete it when you no longer need it. To put it in the place of another context, use "myelin switch-context". If no other context does its work, arm it',
     command: ['arm-context', '-c', context],
     isCommandOptional: true
   }

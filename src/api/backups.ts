@@ -25,6 +25,9 @@ export const BackupEntry = Type.Object({
   takenAtMs: Type.Optional(EpochMs),
   version: Type.Optional(Type.String({ description: 'The release that wrote it', examples: ['1.0.0'] })),
   isSealed: Type.Optional(Type.Boolean({ description: 'Whether it is encrypted and authenticated' })),
+  needsFormerKey: Type.Optional(
+    Type.Boolean({ description: 'Whether it is sealed with one of `myelin.backup.former-keys`' })
+  ),
   bytes: Type.Optional(
     Type.Int64({ description: 'Total size, including the files that it shares with other backups' })
   ),

@@ -85,7 +85,7 @@ async function confirm(command: NamedCommand, args: ParsedArguments, server: Adm
   // An option that is left out often means "all", as in `streams discard --event`.
   for (const { name } of optionsWithValues(command)) args.refuseEmpty(name)
   if (args.has('dry-run')) return
-  if (confirmation === 'after-preview') requireConfirmable(args)
+  if (confirmation === 'after-preview') requireConfirmable(args, 'This command needs a confirmation.')
   else await confirmName(args, confirmation.name, confirmation.warning)
 }
 

@@ -1,4 +1,6 @@
+import { setImmediate } from 'node:timers/promises'
 import t, { type Test } from 'tap'
+import { eventStoreHealth } from '../../plugins/eventstore/health.js'
 import { ADMIN_GROUP } from '../../src/cluster/index.js'
 import { CHANGE_SCHEMA } from '../../src/cluster/metadata/schema.js'
 import {
@@ -135,7 +137,7 @@ t.test('a request that cannot work changes nothing', async t => {
   for (const [request, message] of [
     [{ to: 'other' }, /other is not a copy of default/],
     [{ to: 'default' }, /cannot replace itself/],
-    [{ to: 'missing' }, /missing/],
+    [{ to: 'missing' }, /"missing" does not exist.*register-context/],
     [{ to: '_admin' }, /reserved/],
     [{ to: 'small' }, /lacks members.*add-node-to-context -c small -n b -r PRIMARY/],
     [{ keepAs: 'other' }, /named other already exists/],
@@ -260,6 +262,37 @@ t.test('the source resumes if its copy is deleted during the switch-over', async
   )
   await has('default', 5, 'armed')
   t.equal(await nodes.append(), 5)
+})
+
+t.test('the status never advises deleting the context that has the name', async t => {
+  const { nodes, admin, has } = await setUp(t, ['a'])
+  const health = eventStoreHealth(nodes.node('a').eventStore)
+  const toDelete = new Set<string | undefined>()
+  let isFinished = false
+  void admin()
+    .switchContext(REQUEST)
+    .finally(() => (isFinished = true))
+  while (!isFinished) {
+    for (const { context, remedy } of (await health.check()).problems ?? [])
+      if (/Delete/.test(remedy)) toDelete.add(context)
+    await setImmediate()
+  }
+  await has(KEPT, 5, 'disarmed')
+  t.notOk(toDelete.has('default'))
+  t.match((await health.check()).problems, [{ context: KEPT, remedy: /Delete it/ }])
+})
+
+t.test('pruning keeps both histories', async t => {
+  const { nodes, admin, has, volume } = await setUp(t, ['a'])
+  const backUp = (name: string) => volume.create(nodes.node('a'), name, { keep: 1 })
+  await backUp('before')
+  await admin().switchContext(REQUEST)
+  await has(KEPT, 5, 'disarmed')
+  t.match(await backUp('both'), { removed: [/before$/], kept: { length: 0 } })
+  await admin().deleteContext(KEPT, { preserveEventStore: false })
+  t.match(await backUp('later'), {
+    kept: [{ folder: /both$/, reasons: [/last backup of default-replaced/] }]
+  })
 })
 
 t.test('backups and preserved stores follow the names', async t => {

@@ -88,9 +88,14 @@ export class BackupCatalog {
     return destination !== undefined && `${url}/`.startsWith(`${destination}/`)
   }
 
-  /** Returns a warning if a new backup is in a part of a bucket that is not searched. */
+  /** Returns a warning if a new backup is not protected by the backup key, or is in a part of a bucket that is not searched. */
   warningFor(folder: string): string | undefined {
-    if (!isUrl(folder) || this.isInDestination(folder)) return undefined
+    if (!isUrl(folder))
+      return (
+        this.options.keyring?.current &&
+        `${folder} is a directory on the node, so the backup key does not seal it`
+      )
+    if (this.isInDestination(folder)) return undefined
     return 'This backup is outside myelin.backup.destination, so "myelin erasures" will not report it when it holds erased data. Set that property to a prefix of its URL'
   }
 
@@ -227,6 +232,7 @@ function summarise(header: BackupHeader): Omit<BackupEntry, 'name' | 'folder'> {
     takenAtMs,
     version,
     isSealed,
+    ...(header.needsFormerKey && { needsFormerKey: true }),
     bytes,
     contexts: contexts.map(({ name, nextToken }) => ({ name, lastToken: nextToken - 1 }))
   }

@@ -5,6 +5,8 @@ import { bytesOf, contextFiles, type Manifest } from './manifest.js'
 export interface BackupHeader
   extends Pick<Manifest, 'format' | 'version' | 'node' | 'owner' | 'takenAtMs' | 'gaps' | 'removedContexts'> {
   readonly isSealed?: boolean
+  /** Set by the reader, and not stored. */
+  readonly needsFormerKey?: boolean
   /** The log index of `_admin`. */
   readonly adminIndex: number
   /** The size of all files. */

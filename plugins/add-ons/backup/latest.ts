@@ -27,6 +27,9 @@ export async function openLatest(
   const refusal = (reason: string) =>
     new Error(`${reason}. Omit --latest, and name a backup from: myelin backup list ${location}`)
   const unreadable = backups.find(isUnreadable)
+  if (backups.length === 0) throw new Error(`There are no backups in ${location}`)
+  if (unreadable !== undefined && backups.every(({ cluster }) => cluster === undefined))
+    throw new Error(unreadable.problem)
   if (isTruncated || unreadable !== undefined)
     throw refusal(
       `Cannot tell which backup is the newest: ${unreadable?.problem ?? 'there are too many entries'}`

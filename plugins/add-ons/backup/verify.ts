@@ -79,9 +79,7 @@ async function readManifests(repository: BackupRepository, directory: string): P
 export function unusableBackupError(directory: string, problems: readonly string[]): Error {
   const [first, second] = problems.map(problem => problem.replace(/^\S+/, ''))
   const distinct = first === second ? problems.slice(0, 1) : problems
-  return new Error(
-    `${directory} is not a usable backup: ${distinct.join(', and ')}. Specify another directory`
-  )
+  return new Error(`${directory} is not a usable backup: ${distinct.join(', and ')}`)
 }
 
 /** The copies of a manifest differ in this way while pruning reduces the backup, or after it was interrupted. */

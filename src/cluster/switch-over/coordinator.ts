@@ -92,7 +92,7 @@ export class SwitchOverCoordinator implements NodeService {
       if (!dryRun) await this.#waitUntilFinished(request)
       return { ...NOTHING_TO_CHECK, keptAs: earlier }
     }
-    const copy = this.#find(to)
+    const copy = this.#find(to, unregisteredCopyError)
     const order = {
       kind: 'beginSwitchOver',
       contextId: source.contextId,
@@ -144,10 +144,10 @@ export class SwitchOverCoordinator implements NodeService {
     return report
   }
 
-  #find(name: string): ContextRecord {
+  #find(name: string, errorFor = unknownContextError): ContextRecord {
     checkNotInternal(name)
     const record = this.options.metadata().find(name)
-    if (record === undefined) throw unknownContextError(name)
+    if (record === undefined) throw errorFor(name)
     return record
   }
 
@@ -291,6 +291,13 @@ function processorsOf(
     ...(position !== undefined && { position })
   }))
   return [...new Map(all.map(processor => [knownKey(processor), processor])).values()]
+}
+
+function unregisteredCopyError(name: string): ServerError {
+  return new ServerError(
+    'AXONIQ-1302',
+    `Context "${name}" does not exist. After "myelin recover-context", create it with "myelin register-context"`
+  )
 }
 
 function refusal(reason: string): ServerError {

@@ -94,7 +94,7 @@ const commands: NamedCommand[] = [
     group: GROUP,
     summary: 'restore a backup to a new node',
     description:
-      "Run this command in the node's working directory, with the same properties that you use to start the node. The node bootstraps a new cluster, which other nodes can join.",
+      "Run this command in the node's working directory, with the same properties that you use to start the node; you can add others as --name=value. The node bootstraps a new cluster, which other nodes can join.",
     operands: OPERANDS,
     options: [
       LATEST,

@@ -22,12 +22,15 @@ export async function listCommand(
         ).list()
   if (server.isJson) return joinLines([JSON.stringify(list)])
   const { node, location, backups, isTruncated, schedule } = list
-  for (const { name, problem, removedContexts, retained } of backups) {
-    if (problem !== undefined) warn(`${name}: ${problem}`)
+  for (const { name, folder, problem, removedContexts, retained } of backups) {
+    if (problem !== undefined) warn(problem.includes(folder) ? problem : `${name}: ${problem}`)
     if (removedContexts !== undefined)
       warn(`${name}: Pruning removed ${removedContexts.join(', ')}, and retained the rest.`)
     if (retained !== undefined) warn(retained)
   }
+  const former = backups.filter(({ needsFormerKey }) => needsFormerKey)
+  if (former.length > 0)
+    warn(`A former key is still needed for ${former.length} of these backups, such as ${former[0]!.folder}`)
   if (isTruncated) warn(`The list may be incomplete, because ${location} has too many entries`)
   if (schedule?.failure !== undefined) warn(schedule.failure)
   const table =

@@ -17,6 +17,7 @@ import {
 import { KeyValueStore, NodeFileSystem } from '../../../../src/storage/index.js'
 import { corruptBackupError } from '../backup-file-restorer.js'
 import type { Manifest } from '../manifest.js'
+import type { BackupSettings } from '../properties.js'
 import { restoreAsNewCluster } from '../restore.js'
 import { restoreIntoCluster } from '../restore-into-cluster.js'
 import { restoreTarget } from '../restore-target.js'
@@ -31,7 +32,7 @@ import {
   stalenessWarnings
 } from './output.js'
 import { progressPrinter } from './progress.js'
-import { describeInstalled, nextSteps } from './restore-report.js'
+import { checkProperties, describeInstalled, nextSteps } from './restore-report.js'
 
 const PREFIX = 'axoniq.axonserver'
 const PROPERTY = /^(--|-D)[^=]+\./
@@ -95,7 +96,10 @@ export async function restoreCommand(
     }
     const store = kernel.resolve(KeyValueStore)
     await withFullCollections(() => restoreAsNewCluster({ ...options, node, randomId: randomUUID, store }))
-    return report(nextSteps(manifest, names, node.name))
+    return report([
+      ...checkProperties(kernel.settings as BackupSettings, installed),
+      ...nextSteps(manifest, names, node.name)
+    ])
   } finally {
     await kernel.stop()
   }

@@ -2,7 +2,9 @@ import { describeOutgoingUrls, describeRestore } from '../../../../src/cli/comma
 import { BackedUpMetadata, type RestoreInventory } from '../../../../src/cluster/index.js'
 import { escapeLine, formatList } from '../../../../src/kernel/index.js'
 import type { Manifest } from '../manifest.js'
+import type { BackupSettings } from '../properties.js'
 
+const ACCESS_CONTROL = 'axoniq.axonserver.accesscontrol.enabled'
 const NODES_SHOWN_MAX = 20
 const NAME_CHARACTERS_MAX = 100
 
@@ -21,6 +23,22 @@ export function describeInstalled(
   return { installed, lines: describeRestore(installed) }
 }
 
+/** Says where the node's properties, which no backup has, probably are not what the operator wants. */
+export function checkProperties(settings: BackupSettings, installed: RestoreInventory): string[] {
+  const lines: string[] = []
+  const hasAccounts = installed.administrators.length + installed.otherAccounts > 0
+  if (hasAccounts && !settings.boolean(ACCESS_CONTROL))
+    lines.push(
+      `ACCESS CONTROL IS OFF: callers need no token or password until you set ${ACCESS_CONTROL}=true.`
+    )
+  const destination = settings.string('myelin.backup.destination')
+  if (destination && settings.string('myelin.backup.schedule'))
+    lines.push(
+      `The node will back up to ${destination}. If this is a rehearsal, remove myelin.backup.schedule first.`
+    )
+  return lines
+}
+
 /** Says what to do after a backup has been restored as a new cluster on `node`. */
 export function nextSteps(manifest: Manifest, names: ReadonlyMap<string, string>, node: string): string[] {
   const plans = new BackedUpMetadata(manifest.admin).plannedRoles(names, node)
@@ -32,9 +50,9 @@ export function nextSteps(manifest: Manifest, names: ReadonlyMap<string, string>
   if (awaited.length > shown.length) shown.push(`${awaited.length - shown.length} more`)
   return [
     start,
-    `Start ${formatList(shown)} with empty data directories, and keep the old ones, which may hold later events. Each node gets its former roles when it joins. If one will not return, run "myelin unregister-node" with its name.`,
+    `Start ${formatList(shown)} with empty data directories, and let them join: each gets its former roles. Keep the old directories, which may hold later events. If a node will not return, run "myelin unregister-node" with its name.`,
     ...(plans.some(plan => plan.isStandIn && plan.node === node && plan.role !== 'PRIMARY')
-      ? [`Where ${node} was not a PRIMARY, it is one only until all former primaries have joined.`]
+      ? [`Until the former primaries have joined, ${node} stands in for them.`]
       : [])
   ]
 }

@@ -7,7 +7,7 @@ import type { ListedBackup } from './earlier-backups.js'
 
 /**
  * Returns those backups of other owners that nobody else will prune: those of nodes that have left the cluster or lost their disk, and those
- * of the cluster from which this one was restored. They are ordered newest first.
+ * of the cluster from which this one was restored, once an operator has confirmed the restore. They are ordered newest first.
  */
 export async function findPredecessors(
   created: Backup,
@@ -26,6 +26,8 @@ export async function findPredecessors(
       related.unshift(backups.filter(({ header }) => header.adminIndex <= manifest.admin.position.index))
       continue
     }
+    // The restore may be a rehearsal, beside which the original cluster still runs.
+    if (state.restore?.unconfirmed !== undefined) continue
     // A restored cluster has a new id, but continues the log of `_admin`.
     const oldest = await openBackup(repository, backups.at(-1)!.directory).catch(skipUnreadable)
     if (oldest && haveSameTermStarts(oldest.manifest.admin.position, manifest.admin.position))

@@ -88,7 +88,7 @@ export class BucketRepository implements BackupRepository {
   async requireComplete(directory: string): Promise<void> {
     if (!hasManifest(await this.list(directory)))
       throw new Error(
-        `${directory} is not a complete backup. Specify one that "myelin backup list URL" shows. To restore or verify the newest one under this URL, add --latest`
+        `${directory} is not a complete backup. Specify one that "myelin backup list URL" shows. With "backup restore" and "backup verify", --latest finds the newest one under a URL`
       )
   }
 
@@ -244,7 +244,8 @@ export class BucketRepository implements BackupRepository {
         : await this.bucket.get(`${directory}/${name}`, object.headerEnd)
     if (bytes === undefined) return undefined
     const header = await validateHeader(parseJson(object.header(bytes), this.#valuesMax(object)), directory)
-    return { ...header, isSealed: object.isSealed }
+    const needsFormerKey = object.isSealed && object.key !== keyring.current
+    return { ...header, isSealed: object.isSealed, needsFormerKey }
   }
 
   #valuesMax(object: ManifestObject | undefined): number {

@@ -58,11 +58,19 @@ function contextOf(directory: string, before: Buffer): Buffer {
   return Buffer.concat([Buffer.from(`${basename(directory)}\n`), before])
 }
 
+function unknownKeyError(keyId: string, { all }: Keyring): BackupFileError {
+  return new BackupFileError(
+    all.length === 0
+      ? `is sealed with the key ${keyId}, but no backup key is set. Run the command in a node's directory, or set MYELIN_BACKUP_KEY`
+      : `is sealed with the key ${keyId}, but only ${all.map(({ id }) => id).join(', ')} can be used here. Add it to myelin.backup.former-keys`
+  )
+}
+
 /** A manifest's object, or the start of one. The methods throw a BackupFileError if a part is not authentic. */
 export class ManifestObject {
   private constructor(
     private readonly directory: string,
-    private readonly key: BackupKey | undefined,
+    readonly key: BackupKey | undefined,
     private readonly headerStart: number,
     /** How many bytes `header` needs. */
     readonly headerEnd: number
@@ -79,10 +87,7 @@ export class ManifestObject {
     if (keyId === UNSEALED && keyring.all.length > 0 && !keyring.allowsUnsealed)
       throw new UnsealedBackupError(directory)
     const key = keyring.all.find(({ id }) => id === keyId)
-    if (keyId !== UNSEALED && key === undefined)
-      throw new BackupFileError(
-        `is sealed with the key ${keyId}, which is neither myelin.backup.key nor among myelin.backup.former-keys`
-      )
+    if (keyId !== UNSEALED && key === undefined) throw unknownKeyError(keyId, keyring)
     return line === undefined
       ? undefined
       : new ManifestObject(directory, key, line.length, line.length + Number(headerBytes))

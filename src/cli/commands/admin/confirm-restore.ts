@@ -10,7 +10,7 @@ export const confirmRestore: AdminCommand = {
   name: 'confirm-restore',
   summary: 'review and confirm the administrators and outgoing URLs that a restore installed',
   description:
-    'A restored cluster has a finding until this is done. The command shows the same list as the restore did. First delete what you do not recognise, and revoke again the credentials that were revoked after the backup.',
+    'Until this is done, a restored cluster has a finding, and prunes no backup of the original cluster. The command shows the same list as the restore did. First delete what you do not recognise, and revoke again the credentials that were revoked after the backup.',
   options: [{ flags: '--dry-run', description: 'show the list without confirming it' }],
   example: 'confirm-restore --dry-run',
   confirmation: () => 'after-preview',
@@ -25,7 +25,11 @@ async function* confirm(args: ParsedArguments, client: AdminClient): AsyncGenera
   else if (unconfirmed === undefined) yield 'No restore is waiting for confirmation.\n'
   else yield `${describeRestore(unconfirmed).join('\n')}\n`
   if (unconfirmed === undefined || args.has('dry-run')) return
-  await confirmName(args, 'restore', 'This ends the finding about the restore.')
+  await confirmName(
+    args,
+    'restore',
+    'This ends the finding about the restore, and lets this cluster prune the backups of the original one.'
+  )
   await client.change('POST', `${PATH}/confirmation`)
   if (!client.isJson) yield 'The restore is confirmed.\n'
 }

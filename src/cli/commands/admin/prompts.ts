@@ -14,7 +14,7 @@ export function isPrompting(args: ParsedArguments): boolean {
 }
 
 /** Throws if there is neither `--yes` nor a terminal. Reading the answer from a pipe could hang a script, or swallow its input. */
-export function requireConfirmable(args: ParsedArguments, warning = 'This cannot be undone.'): void {
+export function requireConfirmable(args: ParsedArguments, warning: string): void {
   if (!args.has('yes') && !isPrompting(args))
     throw new UsageError(`${warning} Nothing was changed: add --yes, or confirm at a terminal`)
 }

@@ -49,6 +49,11 @@ export class SwitchOverState implements FeatureState<Naming | undefined> {
     return this.#revisionOf(owner) > revision
   }
 
+  /** Whether this replica is giving up its name, or has got one under which no switch-over has armed it yet. */
+  get isChangingName(): boolean {
+    return this.isRetired || namingOf(this.context.options).revision > (this.saved?.revision ?? 0)
+  }
+
   prepare(): undefined {}
 
   /** Ignores an entry that is repeated or outdated. */
@@ -98,6 +103,11 @@ export class SwitchOverApi {
   /** Whether this replica refuses all calls until it is reopened under its next name. */
   get isRetired(): boolean {
     return this.state.current.isRetired
+  }
+
+  /** See `SwitchOverState.isChangingName`. */
+  get isChangingName(): boolean {
+    return this.state.current.isChangingName
   }
 
   /** Rejects with AXONIQ-2311 unless all members support switch-overs. */

@@ -47,7 +47,16 @@ t.test('a restore says what it installs, and is a finding until it is confirmed'
       ['backup', 'restore', backup, ...args, ...identity.map(text => `--axoniq.axonserver.${text}`)],
       restored.directory('a')
     )
-  const { installed, message } = JSON.parse((await restore('-o', 'json')).output)
+  const { installed, message } = JSON.parse(
+    (
+      await restore(
+        '-o',
+        'json',
+        '--myelin.backup.schedule=0 2 * * *',
+        '--myelin.backup.destination=s3://backups/shop'
+      )
+    ).output
+  )
   t.match(installed, {
     administrators: [{ kind: 'application', name: 'operator', roles: ['ADMIN@_admin'] }],
     otherAccounts: 1,
@@ -55,6 +64,7 @@ t.test('a restore says what it installs, and is a finding until it is confirmed'
   })
   t.match(message, /revoked after \S+ work again/)
   t.match(message, /Start b with empty data directories/)
+  t.match(message, /ACCESS CONTROL IS OFF.*\n.*will back up to s3:.*rehearsal/)
   t.notMatch(message, 'hunter2')
 
   await restored.form(NODES)

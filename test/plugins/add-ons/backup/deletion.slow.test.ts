@@ -242,9 +242,12 @@ t.test("a predecessor's backups", async t => {
   await t.test('are pruned by a restored cluster, as far as it has their events', async t => {
     const bucket = template.copy()
     const restored = await createNodes(t).start('new', await bucket.volume.restore(first, 'new'))
+    const rehearsal = await create(bucket, restored, 1)
+    t.same(rehearsal.removed, [], 'but not before the restore has been confirmed')
+    await restored.administration.confirmRestore()
     const report = await create(bucket, restored, 1)
     t.match(report, {
-      removed: [first],
+      removed: [first, rehearsal.folder],
       kept: [{ folder: second, reasons: [/no other backup has events/] }]
     })
     t.match(await bucket.audit(), { folders: { length: 2 }, garbage: { length: 0 } })
@@ -253,6 +256,7 @@ t.test("a predecessor's backups", async t => {
   await t.test('count towards keep, and leave nothing behind', async t => {
     const bucket = template.copy()
     const restored = await createNodes(t).start('new', await bucket.volume.restore(second, 'new'))
+    await restored.administration.confirmRestore()
     t.same((await create(bucket, restored, 2)).removed, [first])
     const { folder, removed } = await create(bucket, restored, 1)
     t.ok(removed.includes(second))

@@ -147,7 +147,10 @@ t.test('sealed backups', async t => {
     const backup = await unsealed.copy(NO_KEYS).open(unsealedFolder)
     t.throws(() => requireTrust(backup, NO_KEYS), /is not sealed/)
     requireTrust(backup, UNSEALED)
-    await t.rejects(template.copy(NO_KEYS).open(folder), /is sealed with the key \w{16}, which is neither/)
+    await t.rejects(
+      template.copy(NO_KEYS).open(folder),
+      /is sealed with the key \w{16}, but no backup key is set/
+    )
   })
 
   await t.test(
@@ -155,8 +158,11 @@ t.test('sealed backups', async t => {
     async t => {
       const bucket = template.copy(keyringOf('second', 'first'))
       await tiered.fill(405)
+      const withFormerKey = async () =>
+        (await bucket.catalog.list()).backups.filter(({ needsFormerKey }) => needsFormerKey)
+      t.match(await withFormerKey(), [{ folder }])
       const report = await create(bucket, 1)
-      t.same(report.removed, [folder])
+      t.same([report.removed, await withFormerKey()], [[folder], []])
       t.ok(report.writtenBytes < report.reusedBytes / 10)
       t.same(
         await restoredEvents(bucket.copy(keyringOf('second')), report.folder),

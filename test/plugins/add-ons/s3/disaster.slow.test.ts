@@ -95,7 +95,10 @@ t.test('a cluster with backups in a bucket', { skip: missingProgram('weed') ?? f
     await append('c')
     await old.kill('c')
     t.not((await interrupted).exitCode, 0)
-    t.match((await runMyelin(['backup', 'verify', DESTINATION, '--latest'])).errors, /has no current backup/)
+    t.match(
+      (await runMyelin(['backup', 'verify', DESTINATION, '--latest'])).errors,
+      /There are no backups in/
+    )
     await old.start('c')
     await old.formed(NODES)
     disturb()
@@ -131,10 +134,12 @@ t.test('a cluster with backups in a bucket', { skip: missingProgram('weed') ?? f
   await t.test('opens its backups only with their key', async t => {
     const { folder } = (await list(DESTINATION)).find(({ state }) => state === 'current')!
     const directory = testDirectory(t, {})
-    const refusal = /is sealed with the key [0-9a-f]{16}, which is neither myelin.backup.key nor/
     t.teardown(() => void Object.assign(inheritedEnvironment, { MYELIN_BACKUP_KEY: KEY }))
     for (const key of [undefined, `not-${KEY}`]) {
       inheritedEnvironment.MYELIN_BACKUP_KEY = key
+      const refusal = key
+        ? /sealed with the key \w{16}, but only \w{16} can be used/
+        : /but no backup key is set/
       for (const args of [
         ['verify', folder],
         ['restore', folder, '--allow-unsealed'],
