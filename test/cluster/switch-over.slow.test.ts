@@ -151,6 +151,14 @@ t.test('a request that cannot work changes nothing', async t => {
   await has('recovered', 3, 'disarmed')
 })
 
+t.test('a running processor needs a confirmation even if no event is beyond the cut yet', async t => {
+  const { admin, has } = await setUp(t, ['a'])
+  await admin().switchContext(REQUEST)
+  await has(KEPT, 5, 'disarmed')
+  const undo = { context: 'default', to: KEPT, processors: [{ name: 'orders', application: 'shop' }] }
+  await t.rejects(admin().switchContext(undo), { message: /orders may have read beyond the cut/ })
+})
+
 t.test('it is refused until every node is upgraded', async t => {
   const nodes = createNodes(t)
   nodes.schemas.set('b', { updateAdminContext: CHANGE_SCHEMA.updateAdminContext })

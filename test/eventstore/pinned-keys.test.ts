@@ -140,6 +140,14 @@ for (const [name, interfere, continued] of [
     t.same(await fixture.logKeys(), [])
   })
 
+t.test('a log that has lost its marks gives its space back', async t => {
+  const fixture = await new Fixture(Array.from({ length: 20 }, (_, i) => i + 1)).restart(100_000)
+  await fixture.backUp()
+  for (let i = 0; i < 100; i++) await fixture.write(0, 1, 900)
+  const values = await fixture.inner.getMany(await fixture.logKeys())
+  t.ok(values.reduce((sum, value) => sum + value!.length, 0) <= 100_000)
+})
+
 t.test('more contexts than the store has iterators for are dumped together', async t => {
   const fixture = await new Fixture(Array.from({ length: 400 }, (_, i) => i + 1)).restart()
   await fixture.write(0, 2, 10)

@@ -227,6 +227,8 @@ export class BackupService {
     } catch (error) {
       const reason = this.#stopped.signal.aborted ? 'The node is shutting down' : reasonOf(error)
       this.#failed = { folder, reason }
+      // Its uploads may have lost their marker to `myelin backup delete`.
+      this.#audit = undefined
       log.warn({ folder, reason }, 'backup failed; run the same command again to resume it')
       throw new ServerError('AXONIQ-7000', `The backup in ${folder} failed: ${reason}`)
     } finally {

@@ -122,7 +122,8 @@ export function originalGaps({
   gaps,
   removedContexts = []
 }: Pick<Manifest, 'gaps' | 'removedContexts'>): BackupGap[] {
-  return gaps.filter(({ context }) => !removedContexts.includes(context))
+  const removed = new Set(removedContexts)
+  return gaps.filter(({ context }) => !removed.has(context))
 }
 
 /** Writes and fsyncs both copies of the manifest. The caller must fsync the directory. */

@@ -124,7 +124,8 @@ export class SwitchOverCoordinator implements NodeService {
       keptAs: order.keepAs,
       cut,
       excludedEvents: from.head - cut,
-      processors: from.head > cut ? processorsOf(source, request.processors) : [],
+      // An application that still runs may append, and read that, before the source is retired.
+      processors: processorsOf(from.head > cut ? source.processors : [], request.processors),
       streams: from.streams
         .filter(({ position, isProcess }) => position > cut && !isProcess)
         .map(({ name, position }) => ({ name, position })),
@@ -282,7 +283,7 @@ const NOTHING_TO_CHECK = {
  * stopped one may have got further than its last report.
  */
 function processorsOf(
-  { processors = [] }: ContextRecord,
+  processors: ContextRecord['processors'] = [],
   connected: SwitchOverReport['processors'] = []
 ): SwitchOverReport['processors'] {
   const all = [...processors, ...connected].map(({ name, application, position }) => ({

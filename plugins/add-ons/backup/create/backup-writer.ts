@@ -3,6 +3,7 @@ import { readProduct } from '../../../../src/kernel/index.js'
 import type { FileSystem } from '../../../../src/storage/index.js'
 import { sha256Of } from '../files.js'
 import { type BackupGap, describeGaps } from '../gaps.js'
+import { headerOf } from '../header.js'
 import {
   type BackupFile,
   bytesOf,
@@ -81,7 +82,8 @@ export class BackupWriter {
       )
         continue
       const backup = await openBackup(repository, directory).catch(skipUnreadable)
-      if (backup === undefined) continue
+      // The header may be authentic, while the only readable copy of the manifest is an unsealed forgery.
+      if (backup === undefined || !this.draft.canShare(headerOf(backup.manifest))) continue
       this.draft.addEarlier?.(backup)
       for (const context of backup.manifest.contexts)
         if (wanted.delete(context.group)) found.set(context.group, { backup, context })

@@ -70,6 +70,7 @@ export class BucketRepository implements BackupRepository {
   readonly #read = new Set<string>()
   readonly #pools = new WeakMap<Manifest, BlockPool>()
   readonly #garbage: GarbageCollector
+  #unsealedBytes = 0
 
   constructor(
     private readonly bucket: Bucket,
@@ -107,6 +108,7 @@ export class BucketRepository implements BackupRepository {
       const header = await this.#readHeader(directory, name).catch(fileProblem)
       if (typeof header === 'string') problems.push(`${name} ${header}`)
       if (typeof header !== 'object') continue
+      if (!this.#read.has(directory)) this.#countHeader(directory, header)
       cache.headers.set(directory, header)
       this.#read.add(directory)
       return header
@@ -199,7 +201,7 @@ export class BucketRepository implements BackupRepository {
     // Release 0.5 wrote no markers, so it would take every manifest and a listing of all blocks to tell whether they are all in use.
     const claimed = new Set(markers.map(({ name }) => `${parent}/${name}`))
     const isUncertain = [...backups].some(backup => dirname(backup) === parent && !claimed.has(backup))
-    for (const pool of pools.filter(pool => !markers.some(marker => marker.pool === pool))) {
+    for (const pool of new Set(pools).difference(new Set(markers.map(({ pool }) => pool)))) {
       const directory = `${parent}/${BLOCKS_DIRECTORY}/${pool}`
       if (!(await this.bucket.isEmpty(directory))) leftovers.push({ directory, isUncertain })
     }
@@ -246,6 +248,16 @@ export class BucketRepository implements BackupRepository {
     const header = await validateHeader(parseJson(object.header(bytes), this.#valuesMax(object)), directory)
     const needsFormerKey = object.isSealed && object.key !== keyring.current
     return { ...header, isSealed: object.isSealed, needsFormerKey }
+  }
+
+  /** Throws once the unsealed headers are too large in all, because a listing holds and sorts them together. */
+  #countHeader(directory: string, header: BackupHeader): void {
+    if (header.isSealed || this.options.isUnbounded) return
+    this.#unsealedBytes += JSON.stringify(header).length
+    if (this.#unsealedBytes > BYTES_MAX)
+      throw new Error(
+        `${directory} was not read, because there are too many unsealed backups. Delete some, or set myelin.backup.key`
+      )
   }
 
   #valuesMax(object: ManifestObject | undefined): number {

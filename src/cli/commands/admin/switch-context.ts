@@ -81,6 +81,8 @@ function describePlan(context: string, to: string, plan: SwitchOverReport): stri
         autoWidthTable([['Name', 'Kind', 'Last known position'], ...consumers]).trimEnd(),
         'An event processor skips new events unless you reset its token. A stream continues at the cut, but its consumer keeps what it has built.'
       ].join('\n'),
+    excludedEvents > 0 &&
+      'A reader that is no event processor, or that has run for only a few seconds, is never listed. Reset it too.',
     processes.length > 0 && `These processes take up what was pending at the cut: ${processes.join(', ')}.`,
     plan.lacksErasures &&
       `Warning: ${context} has had erasures or shreds since ${to} was copied. Unless you have repeated them there, the data returns; see "myelin erasures -c ${context}".`,

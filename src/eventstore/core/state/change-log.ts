@@ -133,9 +133,7 @@ export class ChangeLog {
         return batch.length
       },
       write: options =>
-        changed.size === 0
-          ? batch.write(options)
-          : this.#writing.run(() => this.#write(batch, changed, options)),
+        changed.size === 0 ? batch.write(options) : this.#writeAndTrim(batch, changed, options),
       discard: () => batch.discard()
     }
   }
@@ -152,9 +150,22 @@ export class ChangeLog {
     else changes.items.length = 0
   }
 
+  async #writeAndTrim(
+    batch: KeyValueBatch,
+    changed: Map<Log, Changes>,
+    options: { sync: boolean }
+  ): Promise<void> {
+    const shortened = await this.#writing.run(async () => {
+      const logs = this.#makeRoom(changed)
+      await this.#write(batch, changed, options)
+      return logs
+    })
+    // The batch has been written, so it must not fail now. The next release catches up.
+    if (shortened.size > 0) await this.#trim([...shortened]).catch(() => {})
+  }
+
   /** Writes a batch together with the changes to log, and the heads of their logs. */
   async #write(batch: KeyValueBatch, changed: Map<Log, Changes>, options: { sync: boolean }): Promise<void> {
-    this.#makeRoom(changed)
     const heads = Array.from(changed, ([log, { items }]) => {
       const bytes = Buffer.concat(log.marks.length > 0 ? items : [])
       for (let at = 0; at < bytes.length; at += VALUE_BYTES)
@@ -175,15 +186,18 @@ export class ChangeLog {
     }
   }
 
-  /** Drops the oldest marks of the largest logs until the rest fit. The backups that needed those marks copy all keys instead. */
-  #makeRoom(changed: ReadonlyMap<Log, Changes>): void {
+  /** Drops the oldest marks of the largest logs until the rest fit, and returns those logs. The backups that needed the marks copy all keys. */
+  #makeRoom(changed: ReadonlyMap<Log, Changes>): Set<Log> {
     const bytesOf = (log: Log) =>
       log.marks.length === 0 ? 0 : log.end - log.marks[0]!.offset + (changed.get(log)?.bytes ?? 0)
     const logs = [...this.#logs.values()]
+    const shortened = new Set<Log>()
     while (logs.reduce((sum, log) => sum + bytesOf(log), 0) > this.bytesMax) {
       const largest = logs.reduce((a, b) => (bytesOf(b) > bytesOf(a) ? b : a))
       largest.marks = largest.marks.slice(1)
+      shortened.add(largest)
     }
+    return shortened
   }
 
   /** Stores the heads before it deletes anything, so that no stored mark lacks its changes. Forgets a log that has no marks. */

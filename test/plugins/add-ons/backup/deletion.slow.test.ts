@@ -12,7 +12,7 @@ import type { MemoryNode } from '../../../cluster/memory/memory-node.js'
 import { createNodes } from '../../../cluster/memory/memory-nodes.js'
 import { CONTEXT, eventually, TieredNodes } from '../../../cluster/retention/tiered-nodes.js'
 import { BackupVolume, passBackupTime, UNSEALED } from './memory-backups.js'
-import { PREFIX, TestBucket } from './test-bucket.js'
+import { isBlock, PREFIX, TestBucket } from './test-bucket.js'
 
 const YEAR_MS = 365 * 24 * 3_600_000
 
@@ -125,6 +125,25 @@ t.test('deleting a backup', async t => {
     await bucket.volume.create(node, PREFIX)
     t.notOk(bucket.has('ann@example.com'))
     t.same(bucket.touched('put'), [...new Set(bucket.touched('put'))])
+  })
+
+  await t.test('leaves no blocks of a running backup that then fails', async t => {
+    const bucket = template.copy()
+    const backups = await bucket.volume.backupsOf(node)
+    await backups.createVerified({ folder: PREFIX, keep: 1 })
+    await put(node, 'bob@example.com')
+    bucket.before = async call => {
+      if (!call.startsWith('put') || !isBlock(call)) return
+      bucket.before = call => {
+        if (call.endsWith('=claim')) throw new Error('outage')
+      }
+      await new TestBucket(bucket.objects, UNSEALED).deleteBackup(backups.status.running!.folder)
+    }
+    await t.rejects((await backups.start({ folder: PREFIX })).done, /outage/)
+    bucket.before = () => {}
+    await put(node, 'erased', 'operator')
+    await backups.createVerified({ folder: PREFIX, keep: 1 })
+    t.notOk(bucket.has('bob@example.com'))
   })
 
   await t.test('makes a backup wait that starts at any of its steps', async t => {
@@ -262,6 +281,23 @@ t.test("a predecessor's backups", async t => {
     t.ok(removed.includes(second))
     t.same([await bucket.audit(), await unknownCopies(bucket)], [{ folders: [folder], garbage: [] }, []])
     t.equal((await openLatest(bucket.volume, PREFIX, t.fail)).directory, folder)
+  })
+
+  await t.test('are not those of a cluster that was restored only in part', async t => {
+    const bucket = template.copy()
+    const disk = await bucket.volume.restore(second, 'new', undefined, { [CONTEXT]: 'monday' })
+    const restored = await createNodes(t).start('new', disk)
+    await restored.administration.confirmRestore()
+    t.match(await create(bucket, restored, 1), { removed: { length: 0 }, reduced: { length: 0 } })
+  })
+
+  await t.test('are not those with later cluster metadata than the restored one', async t => {
+    const bucket = template.copy()
+    await tiered.admin.updateContext(CONTEXT, { 'storage.quota': '1GB' })
+    await create(bucket, tiered.nodes.node('c'))
+    const restored = await createNodes(t).start('new', await bucket.volume.restore(second, 'new'))
+    await restored.administration.confirmRestore()
+    t.same((await create(bucket, restored, 1)).removed, [first, second])
   })
 
   await t.test('are not those of another member, or of an unrelated cluster', async t => {

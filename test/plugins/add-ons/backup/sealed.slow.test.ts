@@ -2,12 +2,14 @@ import { createDecipheriv, createHmac, hkdfSync } from 'node:crypto'
 import { basename } from 'node:path'
 import t from 'tap'
 import { verifyCommand } from '../../../../plugins/add-ons/backup/commands/verify-command.js'
+import { headerOf } from '../../../../plugins/add-ons/backup/header.js'
 import { loadKeyring } from '../../../../plugins/add-ons/backup/keyring.js'
 import { openLatest } from '../../../../plugins/add-ons/backup/latest.js'
 import { withChecksum } from '../../../../plugins/add-ons/backup/manifest.js'
 import type { BackupSettings } from '../../../../plugins/add-ons/backup/properties.js'
 import { BlockPool, parseBlock } from '../../../../plugins/add-ons/backup/repository/block-pool.js'
 import { Bucket } from '../../../../plugins/add-ons/backup/repository/bucket.js'
+import { encodeManifestObject } from '../../../../plugins/add-ons/backup/repository/manifest-object.js'
 import { NO_KEYS } from '../../../../plugins/add-ons/backup/repository/sealing.js'
 import { requireTrust } from '../../../../plugins/add-ons/backup/verify.js'
 import { pluginFeature } from '../../../../src/eventstore/index.js'
@@ -153,6 +155,25 @@ t.test('sealed backups', async t => {
     )
   })
 
+  await t.test('never build on an unsealed manifest behind an authentic header', async t => {
+    const bucket = template.copy({ ...keyringOf('first'), allowsUnsealed: true })
+    const contexts = manifest.contexts.map(context => ({ ...context, keys: [] }))
+    const { dataKeys: _keys, pages: _pages, ...forged } = { ...manifest, contexts }
+    const latest = (await create(bucket)).folder
+    forged.contexts[0]!.mark = (await bucket.open(latest)).manifest.contexts[0]!.mark!
+    bucket.objects.set(`${latest}/manifest`, bucket.objects.get(`${latest}/manifest`)!.subarray(0, -1))
+    bucket.objects.set(
+      `${latest}/manifest.copy`,
+      encodeManifestObject(latest, undefined, headerOf(forged), forged)
+    )
+    t.notOk((await bucket.open(latest)).manifest.dataKeys, 'the forgery is readable')
+    const { keys } = (await bucket.open((await create(bucket)).folder)).manifest.contexts[0]!
+    t.ok(
+      keys.some(({ set }) => set === 'erasable'),
+      'the next backup has the keys'
+    )
+  })
+
   await t.test(
     'stay incremental through a rotation, after which the former key opens nothing new',
     async t => {
@@ -218,6 +239,21 @@ t.test('sealed backups', async t => {
       t.ok(bytes <= 16 * 1024, 'a later listing reads only its start')
       t.match(await create(bucket), { current: true })
     }
+  })
+
+  await t.test('give many unsealed headers only so much of its memory', async t => {
+    const bucket = unsealed.copy()
+    const gaps = Array.from({ length: 500 }, (_, i) => ({
+      context: `c${i}`,
+      cause: 'unreadable' as const,
+      detail: 'x'.repeat(1900)
+    }))
+    const header = { ...headerOf((await bucket.open(unsealedFolder)).manifest), gaps }
+    for (let i = 0; i < 40; i++)
+      bucket.objects.set(`${PREFIX}/z${i}/manifest`, encodeManifestObject('', undefined, header, {}))
+    const states = Object.groupBy((await bucket.catalog.list()).backups, ({ state }) => state)
+    t.ok(states.stale!.length < 36)
+    t.match(states.unreadable![0]!.problem, /too many unsealed backups/)
   })
 })
 

@@ -95,10 +95,7 @@ t.test('a cluster with backups in a bucket', { skip: missingProgram('weed') ?? f
     await append('c')
     await old.kill('c')
     t.not((await interrupted).exitCode, 0)
-    t.match(
-      (await runMyelin(['backup', 'verify', DESTINATION, '--latest'])).errors,
-      /There are no backups in/
-    )
+    t.match((await runMyelin(['backup', 'verify', DESTINATION, '--latest'])).errors, /has no current backup/)
     await old.start('c')
     await old.formed(NODES)
     disturb()
