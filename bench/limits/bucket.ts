@@ -65,6 +65,8 @@ async function measureBackups(run: Run, myelin: Myelin, classic: boolean, events
   console.log(
     `  first backup: ${(first.writtenBytes / 1e6).toFixed(0)} MB in ${(first.elapsedMs / 1000).toFixed(1)} s`
   )
+  const [, peakKiB] = /VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${myelin.server().pid}/status`, 'utf8'))!
+  run.atMost('peak memory of the node in MB', (Number(peakKiB) * 1024) / 1e6, 300)
   const client = await myelin.connect({ classic })
   const later: (typeof first)[] = []
   for (let minute = 0, firstEntity = events / EVENTS_PER_ENTITY; minute < MINUTES; minute++) {
@@ -83,8 +85,6 @@ async function measureBackups(run: Run, myelin: Myelin, classic: boolean, events
     console.log(`  ${name} of the later ones in %: ${percents.map(percent => percent.toFixed(1)).join(' ')}`)
     run.atMost(`median ${name} after a minute of appends, in % of the first`, quantile(percents, 0.5), 2)
   }
-  const [, peakKiB] = /VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${myelin.server().pid}/status`, 'utf8'))!
-  console.log(`  peak memory of the node: ${((Number(peakKiB) * 1024) / 1e6).toFixed(0)} MB`)
 }
 
 /** A restore counts until the node has started, answers a read, and has no event left to index. */
@@ -92,6 +92,7 @@ async function compareRestores(run: Run, myelin: Myelin, classic: boolean, env: 
   const rclone = {
     RCLONE_S3_PROVIDER: 'SeaweedFS',
     RCLONE_S3_ENV_AUTH: 'true',
+    AWS_EC2_METADATA_DISABLED: 'true',
     RCLONE_S3_ENDPOINT: env.AWS_ENDPOINT_URL
   }
   const exec = (cwd: string, program: string, ...args: string[]) =>

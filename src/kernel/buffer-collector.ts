@@ -4,7 +4,7 @@ import { runInNewContext } from 'node:vm'
 /** Well below the 64 MiB of new off-heap memory at which V8 starts a full collection. */
 export const COLLECTED_BYTES = 16 * 1024 * 1024
 
-const FULL_COLLECTION_BYTES = 56 * 1024 * 1024
+const FULL_COLLECTION_BYTES = 32 * 1024 * 1024
 const POLL_MS = 50
 
 let gc: ((options?: { type: 'minor' }) => void) | undefined
@@ -26,10 +26,12 @@ export class BufferCollector {
 }
 
 /**
- * Runs `work`, and a full collection whenever buffers have grown by 56 MiB. That also frees those that have waited for I/O, but
+ * Runs `work`, and a full collection whenever buffers have grown by 32 MiB. That also frees those that have waited for I/O, but
  * pauses the thread, so it suits a command and not a server.
  */
 export function withFullCollections<T>(work: () => Promise<T>): Promise<T> {
+  // With its usual margin, V8 would add a slower collection of its own after every few buffers.
+  setFlagsFromString('--heap-growing-percent=300')
   let leastBytes = Number.POSITIVE_INFINITY
   const timer = setInterval(() => {
     const bytes = getHeapStatistics().external_memory

@@ -28,8 +28,8 @@ export interface RestoreTarget {
   readonly freeBytesMin: number
 }
 
-/** A key file has one block, so reading ahead takes several of them. */
-const KEY_FILES_AHEAD = 4
+/** A key file has one block. The next one is downloaded while it is imported. */
+const KEY_FILES_AHEAD = 2
 
 /** Verifies the backup files of the selected contexts and copies them to the node. */
 export class BackupFileRestorer {

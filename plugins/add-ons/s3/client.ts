@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { S3Client } from '@aws-sdk/client-s3'
-import { loadConfig } from '@smithy/core/config'
+import { loadConfig, NODE_REGION_CONFIG_FILE_OPTIONS, NODE_REGION_CONFIG_OPTIONS } from '@smithy/core/config'
 import { createHttpAgent } from '../../../src/wire/index.js'
 
 /** Most other servers have no regions, and Amazon redirects from this one to the bucket's. */
@@ -15,12 +15,16 @@ export async function createClient(silenceMs: number, addressingStyle?: string):
   // Unlike the CLI, the SDK for JavaScript reads neither these variables nor those for proxies.
   const { AWS_CA_BUNDLE: caFile, AWS_DEFAULT_REGION: fallbackRegion } = process.env
   const style = addressingStyle ?? (await addressingStyleOfProfile())
+  const isOtherServer = (await serviceConfiguredEndpoint?.()) !== undefined
+  // Without a setting, the SDK asks EC2's metadata service, which knows nothing of other servers.
+  const findRegion = isOtherServer
+    ? loadConfig({ ...NODE_REGION_CONFIG_OPTIONS, default: '' }, NODE_REGION_CONFIG_FILE_OPTIONS)
+    : () => region().catch(() => '')
   return new S3Client({
-    region: () => region().catch(() => fallbackRegion || DEFAULT_REGION),
+    region: async () => (await findRegion()) || fallbackRegion || DEFAULT_REGION,
     followRegionRedirects: true,
     // Other servers rarely have a host name for each bucket.
-    forcePathStyle:
-      style === 'path' || (style !== 'virtual' && (await serviceConfiguredEndpoint?.()) !== undefined),
+    forcePathStyle: style === 'path' || (style !== 'virtual' && isOtherServer),
     // Many of them reject the SDK's own checksums, but all check Content-MD5.
     requestChecksumCalculation: 'WHEN_REQUIRED',
     responseChecksumValidation: 'WHEN_REQUIRED',

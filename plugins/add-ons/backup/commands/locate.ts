@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs'
+import { Writable } from 'node:stream'
 import { type ParsedArguments, restrictFilePermissions } from '../../../../src/cli/index.js'
 import { all, type Kernel } from '../../../../src/kernel/index.js'
 import { NodeFileSystem, ObjectStore } from '../../../../src/storage/index.js'
@@ -17,7 +18,7 @@ export async function prepareKernel(properties: readonly string[]): Promise<Kern
     argv: properties,
     env: process.env,
     cwd: process.cwd(),
-    output: { write: () => true }
+    output: new Writable({ write: (_chunk, _encoding, done) => done() })
   })
 }
 

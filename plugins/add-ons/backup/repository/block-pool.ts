@@ -1,3 +1,4 @@
+import { BufferCollector } from '../../../../src/kernel/index.js'
 import { BackupFileError, CHUNK_BYTES, mapAhead, sha256Of } from '../files.js'
 import type { BackupHeader } from '../header.js'
 import { type BackupFile, bytesOf, type Manifest } from '../manifest.js'
@@ -51,12 +52,15 @@ export class BlockPool {
   readonly url: string
   /** By id. Undefined if the pool is not sealed. */
   readonly #keys: Map<string, DataKey> | undefined
+  readonly #collector = new BufferCollector()
 
   /** `parent` is the URL of the backups' parent. */
   constructor(
     private readonly bucket: Bucket,
     parent: string,
-    { owner, format, dataKeys }: Pick<Manifest, 'owner' | 'format' | 'dataKeys'>
+    { owner, format, dataKeys }: Pick<Manifest, 'owner' | 'format' | 'dataKeys'>,
+    /** The id of the data key that belongs to the current backup key. */
+    private readonly currentKeyId?: string
   ) {
     this.name = poolNameOf({ owner, format, isSealed: dataKeys !== undefined })
     this.url = `${parent}/${BLOCKS_DIRECTORY}/${this.name}`
@@ -105,8 +109,11 @@ export class BlockPool {
       const stored = await this.bucket.get(url, this.objectOf(block).bytes + 1)
       if (stored === undefined) throw new BackupFileError(`lacks its block ${url}`)
       const content = key ? unseal(key.blockKey, stored, Buffer.from(block.sha256)) : stored
+      this.#collector.count(stored.length)
+      if (content?.length !== block.bytes) continue
       // Whoever has a retired backup key can seal a block with its data key, but cannot change the hash in a later manifest.
-      if (content?.length === block.bytes && sha256Of(content) === block.sha256) return content
+      if ((key !== undefined && key.id === this.currentKeyId) || sha256Of(content) === block.sha256)
+        return content
     }
     throw new BackupFileError(`has a corrupt block, ${url}`)
   }

@@ -286,9 +286,10 @@ export class BucketRepository implements BackupRepository {
   }
 
   #poolOf({ directory, manifest }: BackupRef): BlockPool {
-    if (!this.#pools.has(manifest))
-      this.#pools.set(manifest, new BlockPool(this.bucket, dirname(directory), manifest))
-    return this.#pools.get(manifest)!
+    return this.#pools.getOrInsertComputed(manifest, () => {
+      const currentKey = this.options.keyring.current?.dataKeyOf(manifest.owner)
+      return new BlockPool(this.bucket, dirname(directory), manifest, currentKey?.id)
+    })
   }
 
   /** `contexts` have references to their pages. A sealed manifest gets the current key, whichever it had before. */

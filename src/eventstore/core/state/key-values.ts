@@ -105,13 +105,18 @@ function itemEnd(items: Buffer, offset: number): number {
 export async function importKeys(store: KeyValueStore, contextId: number, items: Buffer): Promise<void> {
   const keySpace = initialKeySpace(contextId)
   let batch = store.batch()
+  let writing: Promise<void> | undefined
   for (const [key, value] of decodeKeyChanges(items)) {
     if (batch.length === IMPORT_BATCH_KEYS) {
-      await batch.write({ sync: false })
+      // The engine writes one batch in another thread while the next one is filled.
+      await writing
+      writing = batch.write({ sync: false })
+      writing.catch(() => {})
       batch = store.batch()
     }
     if (value === undefined) batch.delete(toAbsoluteKey(key, keySpace))
     else batch.put(toAbsoluteKey(key, keySpace), value)
   }
+  await writing
   await batch.write({ sync: false })
 }

@@ -156,7 +156,9 @@ t.test('the S3 store', { skip: missingProgram('weed') ?? false }, async t => {
       const store = open({ ...keys, AWS_ENDPOINT_URL: echo, ...env })
       return new TextDecoder().decode(await store.get(OBJECT, 1000, signal))
     }
-    t.match(await signatureWith({}), '/us-east-1/s3/')
+    const metadata = await listen(t, (_, response) => response.end('ap-south-1'))
+    const onEc2 = { AWS_EC2_METADATA_DISABLED: '', AWS_EC2_METADATA_SERVICE_ENDPOINT: metadata }
+    t.match(await signatureWith(onEc2), '/us-east-1/s3/', 'EC2 is not asked about another server')
     t.match(await signatureWith({ AWS_DEFAULT_REGION: 'eu-west-1' }), '/eu-west-1/s3/')
     t.match(
       await signatureWith({ AWS_DEFAULT_REGION: 'eu-west-1', AWS_REGION: 'eu-west-2' }),
