@@ -264,6 +264,7 @@ async function checkRestore(
   }
   const first = {
     type: 'Joined',
+    data: {},
     aggregate: { type: 'Member', id: `member-${found.size >> 1}`, sequence: 0 }
   }
   if (await client.events.append([first]).then(Boolean, () => false)) wrong++

@@ -26,6 +26,15 @@ export class BufferCollector {
 }
 
 /**
+ * Frees a large buffer that has waited for I/O, which otherwise only a full collection would do. Neither it nor another view of its memory
+ * may be used afterwards. Does nothing for a part of a larger buffer, such as Node's pool.
+ */
+export function freeBuffer({ buffer, byteLength }: Buffer): void {
+  if (buffer instanceof ArrayBuffer && byteLength === buffer.byteLength && byteLength > Buffer.poolSize)
+    buffer.transfer(0)
+}
+
+/**
  * Runs `work`, and a full collection whenever buffers have grown by 32 MiB. That also frees those that have waited for I/O, but
  * pauses the thread, so it suits a command and not a server.
  */

@@ -1,4 +1,4 @@
-import { BufferCollector } from '../../../../src/kernel/index.js'
+import { BufferCollector, freeBuffer } from '../../../../src/kernel/index.js'
 import { BackupFileError, CHUNK_BYTES, mapAhead, sha256Of } from '../files.js'
 import type { BackupHeader } from '../header.js'
 import { type BackupFile, bytesOf, type Manifest } from '../manifest.js'
@@ -93,12 +93,11 @@ export class BlockPool {
     return `${this.url}/${this.objectOf(block).name}`
   }
 
-  put(block: Block, content: Buffer): Promise<void> {
+  async put(block: Block, content: Buffer): Promise<void> {
     const key = this.#keyOf(block)
-    return this.bucket.put(
-      this.urlOf(block),
-      key ? seal(key.blockKey, content, Buffer.from(block.sha256)) : content
-    )
+    const sealed = key && seal(key.blockKey, content, Buffer.from(block.sha256))
+    await this.bucket.put(this.urlOf(block), sealed ?? content)
+    if (sealed !== undefined) freeBuffer(sealed)
   }
 
   /** Returns the verified content of a block. Throws a BackupFileError that names it. */
