@@ -80,7 +80,7 @@ function disarmedCopy(context: string, isChangingName: boolean): Problem {
     // An operator who looks during a switch-over must not be told to delete the context that the applications use.
     remedy: isChangingName
       ? 'A switch-over arms it when it finishes. If none is running, and no other context does its work, arm it'
-      : 'Delete it when you no longer need it. To put it in the place of another context, use "myelin switch-context". If no other context does its work, arm it',
+      : 'Delete it when you no longer need it, or switch over to it; see docs/how-to/recover-to-a-point-in-time.md. If no other context does its work, arm it',
     command: ['arm-context', '-c', context],
     isCommandOptional: true
   }

@@ -50,6 +50,7 @@ const WORKING = [
 ]
 const DESTRUCTIVE = [
   'arm-context -c default',
+  `backup delete ${directory}/missing`,
   'confirm-restore',
   'continue-alone',
   'convert-context -c default',
@@ -127,7 +128,8 @@ await t.test('in a script, a destructive command sends nothing without --yes', a
   )
   for (const line of DESTRUCTIVE) {
     t.match(await run(line), usageError('add --yes'), line)
-    t.match(await run(`${line} --yes`), { exitCode: 1, errors: /cannot connect/ }, line)
+    const errors = commandOf(line)!.isLocal ? /is not a backup/ : /cannot connect/
+    t.match(await run(`${line} --yes`), { exitCode: 1, errors }, line)
   }
   t.match(await run('streams discard x --yes --event='), usageError('--event must not be empty'))
 })

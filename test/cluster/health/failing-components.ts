@@ -1,4 +1,5 @@
 import type { Test } from 'tap'
+import { backupHealth } from '../../../plugins/add-ons/backup/health.js'
 import { configurationHealth } from '../../../plugins/cluster/configuration-health.js'
 import { diskSpaceHealth } from '../../../plugins/cluster/disk-space.js'
 import { upgradeHealth } from '../../../plugins/cluster/health.js'
@@ -75,6 +76,11 @@ export async function failingComponents(
     failingPlugins(),
     { name: 'thirdParty', check: () => ({ status: 'WARN' }) },
     router,
+    backupHealth({ status: {} } as never, { list: () => [] }, {
+      clock: systemClock,
+      ageMsMax: 0,
+      schedule: { status: {}, isUnsealed: true }
+    } as never),
     diskSpaceHealth({ stores: () => new Map([['state', '/']]), thresholdBytes: Number.MAX_SAFE_INTEGER }),
     diskSpaceHealth({ stores: () => new Map([['state', '/dev/null/data']]), thresholdBytes: 0 }),
     stateStoreHealth({ info: {}, get: async () => {}, writeFailure: 'EIO' } as never),

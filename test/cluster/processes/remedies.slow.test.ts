@@ -180,7 +180,7 @@ t.test('the commands of every kind of finding work as printed', options, async t
     for (const name of NAMES)
       await until(`${name} is healthy`, async () => (await findingsOn(name)).length === 0)
     const components = await failingComponents(t, security.properties)
-    const monitor = new ComponentMonitor(() => components, systemClock)
+    const monitor = new ComponentMonitor(() => components, systemClock, Object.keys(FINDING_KINDS))
     await monitor.refresh()
     await followMadeUp(t, { nodes: { b: { problems: monitor.problems } } })
     await followSituations(

@@ -125,6 +125,9 @@ ADMIN DELETE /v1/devmode/purge-events
 ADMIN POST /v1/context {"context":"new","dcbContext":true,"replicationGroup":"new","roles":[{"node":"axonserver","role":"PRIMARY"}]} => 202
 ADMIN PATCH /v1/context/new {"team":"sales"} => 200
 ADMIN POST /v1/replicationgroups {"name":"spare","roles":[{"node":"one","role":"PRIMARY"}]}
+ADMIN POST /internal/context/new/switch-over {"to":"missing"} => 404
+ADMIN GET /internal/restore
+ADMIN POST /internal/restore/confirmation
 ADMIN GET /internal/raft/groups
 ADMIN GET /internal/raft/contexts
 ADMIN|MONITOR GET /internal/raft/status
