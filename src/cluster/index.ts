@@ -35,6 +35,7 @@ export { DEFAULT_INTERNAL_PORT, type NodeInfo } from './metadata/node-info.js'
 export {
   type ContextRecord,
   isBackupRole,
+  type MetadataState,
   type NodeAndRole,
   type NodeDescription,
   type RecoveryRecord,

@@ -27,7 +27,7 @@ export async function openLatest(
   const refusal = (reason: string) =>
     new Error(`${reason}. Omit --latest, and name a backup from: myelin backup list ${location}`)
   const unreadable = backups.find(isUnreadable)
-  if (backups.length === 0) throw new Error(`There are no backups in ${location}`)
+  if (backups.length === 0 && !isTruncated) throw new Error(`There are no backups in ${location}`)
   if (unreadable !== undefined && backups.every(({ cluster }) => cluster === undefined))
     throw new Error(unreadable.problem)
   if (isTruncated || unreadable !== undefined)

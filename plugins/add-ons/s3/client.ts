@@ -5,6 +5,7 @@ import { createHttpAgent } from '../../../src/wire/index.js'
 
 /** Most other servers have no regions, and Amazon redirects from this one to the bucket's. */
 const DEFAULT_REGION = 'us-east-1'
+const AMAZON_HOST = /\.amazonaws\.com(\.cn)?$/
 
 /**
  * Returns a client that takes its credentials, region and endpoint from the environment and the profile, as the AWS CLI does. A request
@@ -15,7 +16,8 @@ export async function createClient(silenceMs: number, addressingStyle?: string):
   // Unlike the CLI, the SDK for JavaScript reads neither these variables nor those for proxies.
   const { AWS_CA_BUNDLE: caFile, AWS_DEFAULT_REGION: fallbackRegion } = process.env
   const style = addressingStyle ?? (await addressingStyleOfProfile())
-  const isOtherServer = (await serviceConfiguredEndpoint?.()) !== undefined
+  const endpoint = await serviceConfiguredEndpoint?.()
+  const isOtherServer = endpoint !== undefined && !AMAZON_HOST.test(URL.parse(endpoint)?.hostname ?? '')
   // Without a setting, the SDK asks EC2's metadata service, which knows nothing of other servers.
   const findRegion = isOtherServer
     ? loadConfig({ ...NODE_REGION_CONFIG_OPTIONS, default: '' }, NODE_REGION_CONFIG_FILE_OPTIONS)
@@ -24,7 +26,7 @@ export async function createClient(silenceMs: number, addressingStyle?: string):
     region: async () => (await findRegion()) || fallbackRegion || DEFAULT_REGION,
     followRegionRedirects: true,
     // Other servers rarely have a host name for each bucket.
-    forcePathStyle: style === 'path' || (style !== 'virtual' && isOtherServer),
+    forcePathStyle: style === 'path' || (style !== 'virtual' && endpoint !== undefined),
     // Many of them reject the SDK's own checksums, but all check Content-MD5.
     requestChecksumCalculation: 'WHEN_REQUIRED',
     responseChecksumValidation: 'WHEN_REQUIRED',

@@ -72,8 +72,14 @@ export class BackedUpMetadata {
       ...(state.access && { access: withoutTokenUsage(state.access) }),
       nodes: [],
       planned: planFormerRoles(state, node.name),
-      // This replaces whatever the backup says about an earlier restore.
-      restore: { groups: state.groups.map(({ name }) => name), unconfirmed: this.inventoryOfCluster(target) },
+      // A backup cannot confirm its own restore.
+      restore: {
+        groups: state.groups.map(({ name }) => name),
+        isPartial:
+          state.restore?.isPartial === true ||
+          this.state.contexts.some(({ name }) => names.get(name) !== name),
+        unconfirmed: this.inventoryOfCluster(target)
+      },
       ...(state.preserved && { preserved: [] }),
       adminSettled: 0,
       groups: state.groups

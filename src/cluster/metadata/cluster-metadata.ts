@@ -285,7 +285,9 @@ function applyChange(state: MetadataState, change: MetadataChange): MetadataStat
     case 'unregisterPlannedNode':
       return withoutPlannedNode(state, change.name)
     case 'confirmRestore':
-      return state.restore ? { ...state, restore: { groups: state.restore.groups } } : state
+      return state.restore
+        ? { ...state, restore: { groups: state.restore.groups, isPartial: state.restore.isPartial } }
+        : state
     case 'createGroup':
       return createGroup(state, change)
     case 'deleteGroup':

@@ -188,8 +188,14 @@ export interface MetadataState {
   readonly access?: AccessState
   /** The roles that have not been assigned yet. Absent if the cluster was formed without a template or a restore. */
   readonly planned?: readonly PlannedRole[]
-  /** Set if the cluster was restored, with the names of the groups from the backup. Requires feature version 5. */
-  readonly restore?: { readonly groups: readonly string[]; readonly unconfirmed?: UnconfirmedRestore }
+  /** Set if the cluster was restored. Requires feature version 5. */
+  readonly restore?: {
+    /** The names of the groups from the backup. */
+    readonly groups: readonly string[]
+    /** Whether this restore or an earlier one has left out or renamed a context. */
+    readonly isPartial: boolean
+    readonly unconfirmed?: UnconfirmedRestore
+  }
   /** The most recent deletions, oldest first. Absent until a context is deleted under feature version 4. */
   readonly deletions?: readonly DeletionRecord[]
   /** Deleted contexts with preserved stores. An entry is removed when its name is reused. */

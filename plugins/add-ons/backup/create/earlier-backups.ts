@@ -30,9 +30,9 @@ export async function listSiblings(
     if (header !== undefined) complete.push({ directory: other, header })
     else if ((await repository.incompleteOwner(other)) === owner) interrupted.push(other)
   }
-  await Array.fromAsync(
-    mapAhead(await repository.list(dirname(directory)), repository.isRemote ? READS_MAX : 1, visit)
-  )
+  // A bucket reads only so many unsealed headers, and the newest matter most. Its names start with the time.
+  const names = (await repository.list(dirname(directory))).toSorted().toReversed()
+  await Array.fromAsync(mapAhead(names, repository.isRemote ? READS_MAX : 1, visit))
   return {
     own: complete
       .filter(({ header }) => header.owner === owner)

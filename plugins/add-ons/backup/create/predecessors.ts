@@ -1,4 +1,4 @@
-import { ADMIN_CONTEXT, BackedUpMetadata } from '../../../../src/cluster/index.js'
+import { ADMIN_CONTEXT, BackedUpMetadata, type MetadataState } from '../../../../src/cluster/index.js'
 import { haveSameTermStarts } from '../../../../src/consensus/index.js'
 import { clusterOf, newestFirst } from '../header.js'
 import { type Backup, skipUnreadable } from '../repository/backup-repository.js'
@@ -7,7 +7,7 @@ import type { ListedBackup } from './earlier-backups.js'
 
 /**
  * Returns those backups of other owners that nobody else will prune: those of nodes that have left the cluster or lost their disk, and those
- * of the cluster from which this one was restored, once an operator has confirmed the restore. They are ordered newest first.
+ * of a cluster that this one replaces. They are ordered newest first.
  */
 export async function findPredecessors(
   created: Backup,
@@ -24,29 +24,33 @@ export async function findPredecessors(
     backups.sort((a, b) => newestFirst(a.header, b.header))
     if (cluster === state.cluster)
       related.unshift(backups.filter(({ header }) => header.adminIndex <= manifest.admin.position.index))
-    // An unconfirmed restore may be a rehearsal, beside which the original cluster still runs.
-    else if (state.restore?.unconfirmed === undefined) related.push(await findContinued(created, backups))
+    else if (mayReplace(state, cluster)) related.push(await findContinued(created, backups))
   }
   return related.flat()
 }
 
 /**
+ * An unconfirmed restore may be a rehearsal, beside which the original cluster still runs. So may a restore by release 0.5, which left no
+ * record.
+ */
+function mayReplace({ restore, recoveries = [] }: MetadataState, cluster: string): boolean {
+  if (restore !== undefined) return restore.unconfirmed === undefined && !restore.isPartial
+  return recoveries.some(({ lostCluster }) => lostCluster === cluster)
+}
+
+/**
  * Returns those backups of another cluster whose log of `_admin` this cluster continues. Later ones may have accounts that no other backup
- * has. Returns none if this cluster lacks a context, because it is then no replacement. `backups` is ordered newest first.
+ * has. `backups` is ordered newest first.
  */
 async function findContinued(
   { repository, manifest }: Backup,
   backups: readonly ListedBackup[]
 ): Promise<ListedBackup[]> {
-  const groups = new Map(
-    new BackedUpMetadata(manifest.admin).state.contexts.map(({ name, group }) => [name, group])
-  )
-  let continued: { adminIndex: number; contexts: readonly { name: string; group: number }[] } | undefined
+  let continuedIndex = -1
   for (const [adminIndex, [same]] of Map.groupBy(backups.toReversed(), ({ header }) => header.adminIndex)) {
     const admin = (await openBackup(repository, same!.directory).catch(skipUnreadable))?.manifest.admin
     if (admin === undefined || !haveSameTermStarts(admin.position, manifest.admin.position)) break
-    continued = { adminIndex, contexts: new BackedUpMetadata(admin).state.contexts }
+    continuedIndex = adminIndex
   }
-  if (!continued?.contexts.every(({ name, group }) => groups.get(name) === group)) return []
-  return backups.filter(({ header }) => header.adminIndex <= continued.adminIndex)
+  return backups.filter(({ header }) => header.adminIndex <= continuedIndex)
 }

@@ -1,6 +1,9 @@
 import t from 'tap'
+import { listSiblings } from '../../../../plugins/add-ons/backup/create/earlier-backups.js'
+import { findPredecessors } from '../../../../plugins/add-ons/backup/create/predecessors.js'
 import { deleteBackup } from '../../../../plugins/add-ons/backup/delete-backup.js'
 import { writeFile } from '../../../../plugins/add-ons/backup/files.js'
+import { clusterOf } from '../../../../plugins/add-ons/backup/header.js'
 import { openLatest } from '../../../../plugins/add-ons/backup/latest.js'
 import { Bucket } from '../../../../plugins/add-ons/backup/repository/bucket.js'
 import { repositoryOf } from '../../../../plugins/add-ons/backup/repository/locations.js'
@@ -229,6 +232,13 @@ t.test('the newest backup is the one with the highest log position', async t => 
   t.same(await bucket.audit(), { folders: [third, second], garbage: [] })
 })
 
+t.test('--latest does not claim that there is no backup after an incomplete search', async t => {
+  const bucket = new TestBucket()
+  for (let i = 0; i < 10; i++) bucket.objects.set(`${PREFIX}/${i}/other`, Buffer.alloc(0))
+  const storage = { ...bucket.volume, entriesMax: 5 }
+  await t.rejects(openLatest(storage, PREFIX, t.fail), /there are too many entries/)
+})
+
 t.test('--latest does not choose between the two sides of a rollback', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
   const bucket = new TestBucket()
@@ -289,6 +299,27 @@ t.test("a predecessor's backups", async t => {
     const restored = await createNodes(t).start('new', disk)
     await restored.administration.confirmRestore()
     t.match(await create(bucket, restored, 1), { removed: { length: 0 }, reduced: { length: 0 } })
+  })
+
+  await t.test('are still pruned after a context has been deleted', async t => {
+    const bucket = template.copy()
+    const restored = await createNodes(t).start('new', await bucket.volume.restore(second, 'new'))
+    await restored.administration.confirmRestore()
+    await restored.administration.deleteContext(CONTEXT)
+    const { removed, kept } = await create(bucket, restored, 1)
+    t.match({ removed, kept }, { removed: [first], kept: [{ folder: second }] })
+  })
+
+  await t.test('are those from before a recovery, but not from before a restore by 0.5', async t => {
+    const bucket = template.copy()
+    const restored = await createNodes(t).start('new', await bucket.volume.restore(second, 'new'))
+    const created = await bucket.open((await create(bucket, restored)).folder)
+    const { others } = await listSiblings(created.repository, created.directory, created.manifest.owner)
+    const state = created.manifest.admin.payload as object
+    Object.assign(state, { restore: undefined })
+    t.same(await findPredecessors(created, others), [])
+    Object.assign(state, { recoveries: [{ lostCluster: clusterOf(others[0]!.header) }] })
+    t.match(await findPredecessors(created, others), [{ directory: second }, { directory: first }])
   })
 
   await t.test('are not those with later cluster metadata than the restored one', async t => {

@@ -2,6 +2,7 @@ import { createDecipheriv, createHmac, hkdfSync } from 'node:crypto'
 import { basename } from 'node:path'
 import t from 'tap'
 import { verifyCommand } from '../../../../plugins/add-ons/backup/commands/verify-command.js'
+import { listSiblings } from '../../../../plugins/add-ons/backup/create/earlier-backups.js'
 import { headerOf } from '../../../../plugins/add-ons/backup/header.js'
 import { loadKeyring } from '../../../../plugins/add-ons/backup/keyring.js'
 import { openLatest } from '../../../../plugins/add-ons/backup/latest.js'
@@ -9,6 +10,7 @@ import { withChecksum } from '../../../../plugins/add-ons/backup/manifest.js'
 import type { BackupSettings } from '../../../../plugins/add-ons/backup/properties.js'
 import { BlockPool, parseBlock } from '../../../../plugins/add-ons/backup/repository/block-pool.js'
 import { Bucket } from '../../../../plugins/add-ons/backup/repository/bucket.js'
+import { repositoryOf } from '../../../../plugins/add-ons/backup/repository/locations.js'
 import { encodeManifestObject } from '../../../../plugins/add-ons/backup/repository/manifest-object.js'
 import { NO_KEYS } from '../../../../plugins/add-ons/backup/repository/sealing.js'
 import { requireTrust } from '../../../../plugins/add-ons/backup/verify.js'
@@ -254,6 +256,15 @@ t.test('sealed backups', async t => {
     const states = Object.groupBy((await bucket.catalog.list()).backups, ({ state }) => state)
     t.ok(states.stale!.length < 36)
     t.match(states.unreadable![0]!.problem, /too many unsealed backups/)
+
+    const large = encodeManifestObject('', undefined, header, {})
+    const planted = Array.from({ length: 60 }, (_, i) => [`${PREFIX}/0${i}/manifest`, large] as const)
+    const earlier = new TestBucket(new Map([...planted, ...unsealed.objects]), UNSEALED)
+    const { own } = await listSiblings(repositoryOf(earlier.volume, PREFIX), `${PREFIX}/next`, header.owner)
+    t.ok(
+      own.some(({ directory }) => directory === unsealedFolder),
+      'a node reads the newest first'
+    )
   })
 })
 

@@ -4,6 +4,7 @@ import { createServer } from 'node:https'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import t from 'tap'
+import { createClient } from '../../../../plugins/add-ons/s3/client.js'
 import type { S3Limits } from '../../../../plugins/add-ons/s3/s3-requests.js'
 import { S3Store } from '../../../../plugins/add-ons/s3/s3-store.js'
 import { collect } from '../../../client/support/helpers.js'
@@ -159,6 +160,8 @@ t.test('the S3 store', { skip: missingProgram('weed') ?? false }, async t => {
     const metadata = await listen(t, (_, response) => response.end('ap-south-1'))
     const onEc2 = { AWS_EC2_METADATA_DISABLED: '', AWS_EC2_METADATA_SERVICE_ENDPOINT: metadata }
     t.match(await signatureWith(onEc2), '/us-east-1/s3/', 'EC2 is not asked about another server')
+    open({ ...keys, ...onEc2, AWS_ENDPOINT_URL: 'https://s3-fips.ap-south-1.amazonaws.com' })
+    t.equal(await (await createClient(60_000)).config.region(), 'ap-south-1', "but about Amazon's own")
     t.match(await signatureWith({ AWS_DEFAULT_REGION: 'eu-west-1' }), '/eu-west-1/s3/')
     t.match(
       await signatureWith({ AWS_DEFAULT_REGION: 'eu-west-1', AWS_REGION: 'eu-west-2' }),
