@@ -2,7 +2,7 @@
 import { randomBytes, randomInt } from 'node:crypto'
 import { setTimeout as delay } from 'node:timers/promises'
 import { GetObjectCommand, PutObjectCommand, paginateListObjectsV2, S3Client } from '@aws-sdk/client-s3'
-import type { BackupList } from '../../src/api/index.js'
+import type { BackupEntry, BackupList } from '../../src/api/index.js'
 import { type Client, connect } from '../../src/client/entry.js'
 import { MASTER, withSecret } from '../../test/plugins/add-ons/encryption/fixtures.js'
 import { ClusterProcesses } from '../../test/support/cluster-processes.js'
@@ -165,18 +165,22 @@ function minuteOf(atMs: number): number {
   return Math.floor(atMs / MINUTE_MS)
 }
 
+function p99Ms(appends: readonly Append[]): number {
+  const latenciesMs = appends.flatMap(({ latencyMs }) => latencyMs ?? [])
+  return quantile(latenciesMs, 0.99)
+}
+
 /** The control is the second half of each minute, in which no backup runs. */
 function checkLatency(run: Run, appends: readonly Append[], disturbed: ReadonlySet<number>): void {
   const calm = appends.filter(
     ({ startedAtMs, latencyMs }) => latencyMs && !disturbed.has(minuteOf(startedAtMs))
   )
   const control = calm.filter(({ startedAtMs }) => startedAtMs % MINUTE_MS >= MINUTE_MS / 2)
-  const [withBackups, without] = [calm, control].map(some =>
-    quantile(
-      some.map(({ latencyMs }) => latencyMs!),
-      0.99
+  for (const [minute, some] of Map.groupBy(appends, ({ startedAtMs }) => minuteOf(startedAtMs)))
+    console.log(
+      `  minute ${minute - minuteOf(appends[0]!.startedAtMs)}: ${some.length} appends, p99 ${p99Ms(some).toFixed(1)} ms${disturbed.has(minute) ? ', disturbed' : ''}`
     )
-  )
+  const [withBackups, without] = [calm, control].map(p99Ms)
   console.log(
     `  ${appends.length} appends, ${calm.length} of them in calm minutes: p99 ${withBackups!.toFixed(1)} and ${without!.toFixed(1)} ms`
   )
@@ -211,14 +215,21 @@ async function checkBucket(run: Run, { env }: SeaweedFs, restored: ClusterProces
   })
   const command = (...args: string[]) => runMyelin(['backup', ...args], restored.directory('a'))
   const { backups } = JSON.parse((await command('list', DESTINATION, '-o', 'json')).output) as BackupList
-  const findCorrupt = async (key = '') => {
+  // A backup that fails without any change would make every change look noticed.
+  const intact: BackupEntry[] = []
+  for (const backup of backups) {
+    const { exitCode, errors } = await command('verify', backup.folder)
+    if (exitCode === 0) intact.push(backup)
+    else console.log(`  ${backup.folder} (${backup.state}): ${errors.trim()}`)
+  }
+  run.atMost(`backups that fail verification, of ${backups.length}`, backups.length - intact.length, 0)
+  const findCorrupt = async (key: string) => {
     // Start with the backup whose name is part of the object's, if there is one.
     const isNear = ({ folder }: { folder: string }) => Number(key.includes(folder.split('/').at(-1)!))
-    for (const { folder } of backups.toSorted((a, b) => isNear(b) - isNear(a)))
+    for (const { folder } of intact.toSorted((a, b) => isNear(b) - isNear(a)))
       if ((await command('verify', folder)).exitCode === 1) return 1
     return 0
   }
-  run.atMost(`corrupt backups, of ${backups.length}`, await findCorrupt(), 0)
   let noticed = 0
   for (let i = 0; i < TAMPERED_OBJECTS; i++) {
     const key = keys[randomInt(keys.length)]!
