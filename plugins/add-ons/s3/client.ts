@@ -25,7 +25,7 @@ export async function createClient(silenceMs: number, addressingStyle?: string):
   return new S3Client({
     region: async () => (await findRegion()) || fallbackRegion || DEFAULT_REGION,
     followRegionRedirects: true,
-    // Other servers rarely have a host name for each bucket.
+    // A custom endpoint rarely has a host name for each bucket.
     forcePathStyle: style === 'path' || (style !== 'virtual' && endpoint !== undefined),
     // Many of them reject the SDK's own checksums, but all check Content-MD5.
     requestChecksumCalculation: 'WHEN_REQUIRED',

@@ -72,7 +72,7 @@ export class BackedUpMetadata {
       ...(state.access && { access: withoutTokenUsage(state.access) }),
       nodes: [],
       planned: planFormerRoles(state, node.name),
-      // A backup cannot confirm its own restore.
+      // Every restore starts unconfirmed, even if the backup records an earlier one that was confirmed.
       restore: {
         groups: state.groups.map(({ name }) => name),
         isPartial:

@@ -30,7 +30,7 @@ export async function listSiblings(
     if (header !== undefined) complete.push({ directory: other, header })
     else if ((await repository.incompleteOwner(other)) === owner) interrupted.push(other)
   }
-  // A bucket reads only so many unsealed headers, and the newest matter most. Its names start with the time.
+  // Read the newest first, because `BucketRepository` limits the total size of unsealed headers. Names in a bucket start with the time.
   const names = (await repository.list(dirname(directory))).toSorted().toReversed()
   await Array.fromAsync(mapAhead(names, repository.isRemote ? READS_MAX : 1, visit))
   return {

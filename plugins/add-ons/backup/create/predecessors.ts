@@ -30,8 +30,8 @@ export async function findPredecessors(
 }
 
 /**
- * An unconfirmed restore may be a rehearsal, beside which the original cluster still runs. So may a restore by release 0.5, which left no
- * record.
+ * Returns whether this cluster may have taken the place of `cluster`, through a confirmed restore of all contexts or a quorum recovery.
+ * After any other restore, including one by release 0.5, which left no record, the original may still be running.
  */
 function mayReplace({ restore, recoveries = [] }: MetadataState, cluster: string): boolean {
   if (restore !== undefined) return restore.unconfirmed === undefined && !restore.isPartial
