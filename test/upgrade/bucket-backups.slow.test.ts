@@ -154,15 +154,16 @@ t.test(`a node of release ${RELEASE} with backups in a bucket`, withBrowser('wee
     inheritedEnvironment.MYELIN_BACKUP_KEY = KEY
     for (const prefix of [MANUAL, SCHEDULED])
       for (const text of [DOMAIN, ACCOUNT]) t.not((await bucket.objectsWith(prefix, text)).length, 0)
-    // A restart may have interrupted a backup.
-    for (const { folder } of (await listed()).filter(({ isSealed }) => !isSealed))
-      t.match(await runMyelin(['backup', 'delete', folder, '--yes']), { exitCode: 0 }, folder)
+    const notSealed = async () => (await listed()).flatMap(({ folder, isSealed }) => (isSealed ? [] : folder))
+    // A restart may have interrupted pruning. One deletion then cleans up several incomplete backups.
+    for (const folder of await notSealed()) {
+      if (!(await notSealed()).includes(folder)) continue
+      const { exitCode, errors } = await runMyelin(['backup', 'delete', folder, '--yes'])
+      t.equal(exitCode, 0, `${folder} ${errors}`)
+    }
     for (const text of [DOMAIN, ACCOUNT]) t.same(await bucket.objectsWith(DESTINATION, text), [])
     t.same(await bucket.list(MANUAL), [])
-    t.same(
-      (await listed()).filter(({ isSealed }) => !isSealed),
-      []
-    )
+    t.same(await notSealed(), [])
     await restoresAllEvents(t, DESTINATION, '--latest')
   })
 })

@@ -149,6 +149,21 @@ t.test('deleting a backup', async t => {
     t.notOk(bucket.has('bob@example.com'))
   })
 
+  await t.test('empties a bucket whose last backup was killed at any step', async t => {
+    for (let step = 1, hasEnded = false; !hasEnded; step++) {
+      const bucket = template.copy()
+      bucket.before = () => bucket.calls.length >= step && Promise.reject(new Error('killed'))
+      await bucket.volume.create(node, PREFIX, { keep: 1 }).catch(() => {})
+      hasEnded = bucket.calls.length < step
+      const deleter = new TestBucket(bucket.objects, UNSEALED)
+      const listed = async () => (await deleter.catalog.list()).backups.map(({ folder }) => folder)
+      // One deletion may clean up several incomplete backups.
+      for (const folder of (await listed()).toSorted().toReversed())
+        if ((await listed()).includes(folder)) await deleter.deleteBackup(folder)
+      t.same([...bucket.objects.keys()], [], `step ${step}`)
+    }
+  })
+
   await t.test('makes a backup wait that starts at any of its steps', async t => {
     for (let step = 1, hasEnded = false; !hasEnded; step += 3) {
       const bucket = template.copy()
