@@ -6,8 +6,11 @@ import type { S3Limits, S3Requests } from './s3-requests.js'
 import type { WorkerCall, WorkerData, WorkerReply } from './worker-main.js'
 
 const LIMITS: S3Limits = { attemptsMax: 6, firstRetryMs: 500, silenceMs: 30_000, attemptMs: 180_000 }
-/** The worker ends after this long without a request, which frees its memory. */
-const IDLE_MS = 30_000
+/**
+ * The worker ends after this long without a request, which frees its memory. It outlasts a schedule of every minute, because loading the
+ * SDK takes more CPU time than such a backup.
+ */
+const IDLE_MS = 90_000
 
 /** Runs `S3Requests` in a worker thread, so that loading the SDK, checksums and TLS do not delay the node's clients. */
 export class S3Store implements ObjectStore {
@@ -16,6 +19,8 @@ export class S3Store implements ObjectStore {
   /** At most one for each concurrent `put`. A new buffer for each would wait in the worker for a full garbage collection. */
   readonly #spareBuffers: SharedArrayBuffer[] = []
   #calls = 0
+  /** The SDK reads a file with credentials only once, so a worker that has had an error ends as soon as it is idle. */
+  #hasFailed = false
   #idleTimer: NodeJS.Timeout | undefined
 
   constructor(
@@ -67,14 +72,20 @@ export class S3Store implements ObjectStore {
     try {
       worker.postMessage({ method, request, port: port2 } satisfies WorkerCall, [port2])
       const [reply] = (await once(port1, 'message', { signal: ended })) as [WorkerReply]
-      if ('error' in reply) throw new Error(reply.error)
-      return reply.result as never
+      if ('result' in reply) return reply.result as never
+      this.#hasFailed = true
+      throw new Error(reply.error)
     } catch (error) {
       throw ended.reason ?? error
     } finally {
       port1.close()
-      if (--this.#calls === 0) this.#idleTimer = setTimeout(() => this.#endWorker(), IDLE_MS).unref()
+      if (--this.#calls === 0) this.#onIdle()
     }
+  }
+
+  #onIdle(): void {
+    if (this.#hasFailed) this.#endWorker()
+    else this.#idleTimer = setTimeout(() => this.#endWorker(), IDLE_MS).unref()
   }
 
   #spawn(): { worker: Worker; failed: AbortSignal } {
@@ -98,5 +109,6 @@ export class S3Store implements ObjectStore {
     void this.#thread?.worker.terminate()
     this.#spareBuffers.length = 0
     this.#thread = undefined
+    this.#hasFailed = false
   }
 }

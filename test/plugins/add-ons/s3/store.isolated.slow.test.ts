@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { createServer } from 'node:https'
 import { join } from 'node:path'
+import { mock } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import t from 'tap'
 import { createClient } from '../../../../plugins/add-ons/s3/client.js'
@@ -150,6 +151,26 @@ t.test('the S3 store', { skip: missingProgram('weed') ?? false }, async t => {
       )
     )
   })
+
+  await t.test(
+    'keeps its worker between backups, and reads the credentials again after a refusal',
+    async t => {
+      const fileWithSecret = (secret: string) =>
+        fileWith('credentials', `[default]\naws_access_key_id=${ACCESS_KEY}\naws_secret_access_key=${secret}`)
+      const store = open({ ...endpoint, AWS_SHARED_CREDENTIALS_FILE: fileWithSecret('revoked') })
+      await t.rejects(isReadBy(store), /403 SignatureDoesNotMatch/)
+      fileWithSecret(SECRET_KEY)
+      mock.timers.enable({ apis: ['setTimeout'] })
+      t.teardown(() => mock.timers.reset())
+      t.ok(await isReadBy(store))
+      // Only a new worker notices this.
+      fileWithSecret('revoked')
+      mock.timers.tick(60_000)
+      t.ok(await isReadBy(store), 'a minute later')
+      mock.timers.tick(120_000)
+      await t.rejects(isReadBy(store), /403 SignatureDoesNotMatch/, 'but not two minutes later')
+    }
+  )
 
   await t.test('takes the region from either variable, or uses a default', async t => {
     const echo = await listen(t, ({ headers }, response) => response.end(headers.authorization))
