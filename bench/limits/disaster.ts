@@ -1,7 +1,7 @@
 // Three nodes under load back up every minute, and are then destroyed. The service must return from the bucket and the keys alone.
 import { randomBytes, randomInt } from 'node:crypto'
 import { setTimeout as delay } from 'node:timers/promises'
-import { GetObjectCommand, PutObjectCommand, paginateListObjectsV2, S3Client } from '@aws-sdk/client-s3'
+import { GetObjectCommand, PutObjectCommand, S3Client } from '@aws-sdk/client-s3'
 import type { BackupEntry, BackupList } from '../../src/api/index.js'
 import { type Client, connect } from '../../src/client/entry.js'
 import { MASTER, withSecret } from '../../test/plugins/add-ons/encryption/fixtures.js'
@@ -22,11 +22,14 @@ import { withSystems } from '../systems/system.js'
 const NODES = ['a', 'b', 'c']
 const DESTINATION = `s3://${BUCKET}/shop`
 const MINUTE_MS = 60_000
-const APPEND_INTERVAL_MS = 5
+/** Each append also creates a key. At twice this rate, the five processes alone would almost saturate two cores. */
+const APPEND_INTERVAL_MS = 10
 const KEYS = { first: randomBytes(32).toString('base64'), second: randomBytes(32).toString('base64') }
 /** Texts that no object may have: in a payload, and in the name of an account. */
 const SECRETS = ['@plaintext.example', 'a-note-in-clear', 'the-shop-application']
 const TAMPERED_OBJECTS = 12
+/** Captures the time of the line, and the parts of the time in the backup's name. */
+const COMPLETED = /^(\S+ \S+) .*backup completed folder=\S+\/([\d-]+T\d\d)(\d\d)(\d\d)Z/gm
 
 interface Append {
   readonly startedAtMs: number
@@ -35,18 +38,30 @@ interface Append {
   latencyMs?: number
 }
 
+interface Operation {
+  readonly appends: readonly Append[]
+  /** The minutes in which an operator or a fault has disturbed the appends. */
+  readonly disturbed: ReadonlySet<number>
+  readonly backups: readonly { readonly startedAtMs: number; readonly endedAtMs: number }[]
+}
+
 /** `--seconds` is the time before the disaster, by default an hour. */
 export function disaster(run: Run): Promise<void> {
   return withSystems([() => startSeaweedFs()], async ([seaweed]) => {
     Object.assign(inheritedEnvironment, seaweed!.env)
     const [old, restored] = [createCluster(), createCluster()]
     try {
-      const { appends, disturbed } = await operate(old, 1000 * run.schedule({ seconds: 3600 }).seconds)
+      const operation = await operate(old, 1000 * run.schedule({ seconds: 3600 }).seconds)
       const destroyedAtMs = Date.now()
       await old.remove()
-      checkLatency(run, appends, disturbed)
-      await checkBucket(run, seaweed!, restored)
-      await checkRestore(run, restored, appends, destroyedAtMs)
+      checkLatency(run, operation)
+      await checkNothingInClear(run, seaweed!)
+      Object.assign(inheritedEnvironment, {
+        MYELIN_BACKUP_KEY: 'secret:second',
+        MYELIN_BACKUP_FORMER_KEYS: 'secret:first'
+      })
+      await checkRestore(run, restored, operation.appends, destroyedAtMs)
+      await checkTampering(run, seaweed!, restored)
     } finally {
       await Promise.all([old.remove(), restored.remove()])
     }
@@ -77,11 +92,8 @@ async function connectTo(cluster: ClusterProcesses): Promise<Client> {
   return connect({ servers, onError() {} })
 }
 
-/** Returns the appends, and the minutes in which an operator or a fault has disturbed them. Ends by killing all nodes. */
-async function operate(
-  cluster: ClusterProcesses,
-  durationMs: number
-): Promise<{ appends: Append[]; disturbed: Set<number> }> {
+/** Ends by killing all nodes. */
+async function operate(cluster: ClusterProcesses, durationMs: number): Promise<Operation> {
   let properties = scheduleWith('secret:first')
   await cluster.form(NODES, undefined, properties)
   await cluster.succeed(
@@ -102,9 +114,10 @@ async function operate(
     'fields=Joined:aggregate:$.email'
   )
   await cluster.succeed('a', 'activate-plugin', '-p', 'encryption')
+  const servers = NODES.map(node => cluster.server(node))
   const restart = async (node: string, signal: NodeJS.Signals) => {
     await cluster.server(node).stop(signal)
-    await cluster.start(node, { properties })
+    servers.push(await cluster.start(node, { properties }))
     await cluster.formed(NODES)
   }
   /** A kill just after the full minute is likely to interrupt a backup. */
@@ -130,14 +143,14 @@ async function operate(
   const disturbed = new Set([minuteOf(startedAtMs), minuteOf(startedAtMs) + 1])
   try {
     for (const [i, [name, step]] of Object.entries(steps).entries()) {
-      await delay(startedAtMs + (durationMs * (i + 1)) / 8 - Date.now())
+      await delayUntil(startedAtMs + (durationMs * (i + 1)) / 8)
       const first = minuteOf(Date.now())
       console.log(`  minute ${first - minuteOf(startedAtMs)}: ${name}`)
       await step()
       // The leader compacts a minute after a shred, and a restarted node needs that long to optimize its code.
       for (let minute = first; minute <= minuteOf(Date.now()) + 1; minute++) disturbed.add(minute)
     }
-    await delay(startedAtMs + durationMs - Date.now())
+    await delayUntil(startedAtMs + durationMs)
     console.log(`  ${(await cluster.run('a', 'status')).output.trim().replaceAll('\n', '\n  ')}`)
     // The worst moment is just before the next backup.
     await delay(MINUTE_MS - ((Date.now() + 1000) % MINUTE_MS))
@@ -146,7 +159,14 @@ async function operate(
     clearInterval(timer)
     await client.close()
   }
-  return { appends, disturbed }
+  return { appends, disturbed, backups: servers.flatMap(({ output }) => backupsIn(output)) }
+}
+
+function backupsIn(log: string): Operation['backups'] {
+  return Array.from(log.matchAll(COMPLETED), ([, ended, hour, minute, second]) => ({
+    startedAtMs: Date.parse(`${hour}:${minute}:${second}Z`),
+    endedAtMs: Date.parse(ended!)
+  }))
 }
 
 function append(client: Client, appends: Append[]): void {
@@ -161,6 +181,10 @@ function append(client: Client, appends: Append[]): void {
   )
 }
 
+function delayUntil(atMs: number): Promise<void> {
+  return delay(Math.max(0, atMs - Date.now()))
+}
+
 function minuteOf(atMs: number): number {
   return Math.floor(atMs / MINUTE_MS)
 }
@@ -170,27 +194,41 @@ function p99Ms(appends: readonly Append[]): number {
   return quantile(latenciesMs, 0.99)
 }
 
-/** The control is the second half of each minute, in which no backup runs. */
-function checkLatency(run: Run, appends: readonly Append[], disturbed: ReadonlySet<number>): void {
-  const calm = appends.filter(
-    ({ startedAtMs, latencyMs }) => latencyMs && !disturbed.has(minuteOf(startedAtMs))
-  )
-  const control = calm.filter(({ startedAtMs }) => startedAtMs % MINUTE_MS >= MINUTE_MS / 2)
-  for (const [minute, some] of Map.groupBy(appends, ({ startedAtMs }) => minuteOf(startedAtMs)))
-    console.log(
-      `  minute ${minute - minuteOf(appends[0]!.startedAtMs)}: ${some.length} appends, p99 ${p99Ms(some).toFixed(1)} ms${disturbed.has(minute) ? ', disturbed' : ''}`
+/** The control consists of the appends that started while no node was taking a backup. */
+function checkLatency(run: Run, { appends, disturbed, backups }: Operation): void {
+  const controlOf = (some: readonly Append[]) =>
+    some.filter(({ startedAtMs: atMs }) =>
+      backups.every(({ startedAtMs, endedAtMs }) => atMs < startedAtMs || atMs > endedAtMs)
     )
-  const [withBackups, without] = [calm, control].map(p99Ms)
-  console.log(
-    `  ${appends.length} appends, ${calm.length} of them in calm minutes: p99 ${withBackups!.toFixed(1)} and ${without!.toFixed(1)} ms`
-  )
-  run.atMost('p99 ratio', withBackups! / without!, 1.5)
+  const describe = (some: readonly Append[]) => {
+    const control = controlOf(some)
+    return `${some.length} appends, p99 ${p99Ms(some).toFixed(1)} ms; ${control.length} between backups, p99 ${p99Ms(control).toFixed(1)} ms`
+  }
+  const ratioOf = (some: readonly Append[]) => p99Ms(some) / p99Ms(controlOf(some))
+  const minutes = [...Map.groupBy(appends, ({ startedAtMs }) => minuteOf(startedAtMs))]
+  for (const [minute, some] of minutes)
+    console.log(
+      `  minute ${minute - minutes[0]![0]}: ${describe(some)}${disturbed.has(minute) ? '; disturbed' : ''}`
+    )
+  const calm = minutes.flatMap(([minute, some]) => (disturbed.has(minute) ? [] : [some]))
+  console.log(`  ${backups.length} backups. In ${calm.length} calm minutes: ${describe(calm.flat())}`)
+  // A few stalls of the machine can decide both percentiles, and so hide what backups cost.
+  console.log(`  p99 ratio in the median minute: ${quantile(calm.map(ratioOf), 0.5).toFixed(2)}`)
+  run.atLeast('backups in the logs', backups.length, calm.length)
+  run.atMost('p99 ratio', ratioOf(calm.flat()), 1.5)
 }
 
-async function checkBucket(run: Run, { env }: SeaweedFs, restored: ClusterProcesses): Promise<void> {
+async function checkNothingInClear(run: Run, seaweed: SeaweedFs): Promise<void> {
+  const inClear = new Set<string>()
+  for (const text of SECRETS) for (const url of await seaweed.objectsWith(DESTINATION, text)) inClear.add(url)
+  const { length } = await seaweed.list(DESTINATION)
+  run.atMost(`objects with a payload or an account in clear, of ${length}`, inClear.size, 0)
+}
+
+async function checkTampering(run: Run, seaweed: SeaweedFs, restored: ClusterProcesses): Promise<void> {
   const credentials = { accessKeyId: ACCESS_KEY, secretAccessKey: SECRET_KEY }
   const client = new S3Client({
-    endpoint: env.AWS_ENDPOINT_URL!,
+    endpoint: seaweed.env.AWS_ENDPOINT_URL!,
     credentials,
     region: 'us-east-1',
     forcePathStyle: true
@@ -200,21 +238,21 @@ async function checkBucket(run: Run, { env }: SeaweedFs, restored: ClusterProces
       await (await client.send(new GetObjectCommand({ Bucket: BUCKET, Key }))).Body!.transformToByteArray()
     )
   const put = (Key: string, Body: Buffer) => client.send(new PutObjectCommand({ Bucket: BUCKET, Key, Body }))
-  const pages = await Array.fromAsync(paginateListObjectsV2({ client }, { Bucket: BUCKET, Prefix: 'shop/' }))
-  const keys = pages.flatMap(({ Contents = [] }) => Contents.map(({ Key }) => Key!))
-  let inClear = 0
-  for (const key of keys) {
-    const content = await get(key)
-    if (SECRETS.some(text => content.includes(text))) inClear++
-  }
-  run.atMost(`objects with a payload or an account in clear, of ${keys.length}`, inClear, 0)
-
-  Object.assign(inheritedEnvironment, {
-    MYELIN_BACKUP_KEY: 'secret:second',
-    MYELIN_BACKUP_FORMER_KEYS: 'secret:first'
-  })
   const command = (...args: string[]) => runMyelin(['backup', ...args], restored.directory('a'))
-  const { backups } = JSON.parse((await command('list', DESTINATION, '-o', 'json')).output) as BackupList
+  const list = async () =>
+    (JSON.parse((await command('list', DESTINATION, '-o', 'json')).output) as BackupList).backups
+  // The disaster may have interrupted backups. No restore reads their objects, so nothing would notice a change to them.
+  const incomplete = async () =>
+    (await list()).flatMap(({ folder, state }) => (state === 'incomplete' ? folder : []))
+  for (const folder of await incomplete()) {
+    console.log(`  ${folder} is incomplete`)
+    // One deletion may clean up several.
+    if (!(await incomplete()).includes(folder)) continue
+    const { exitCode, errors } = await command('delete', folder, '--yes')
+    if (exitCode !== 0) throw new Error(errors)
+  }
+  const backups = await list()
+  const keys = (await seaweed.list(DESTINATION)).map(url => url.slice(`s3://${BUCKET}/`.length))
   // A backup that fails without any change would make every change look noticed.
   const intact: BackupEntry[] = []
   for (const backup of backups) {
