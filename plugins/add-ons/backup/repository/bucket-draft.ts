@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { basename, dirname } from 'node:path/posix'
-import { BufferCollector } from '../../../../src/kernel/index.js'
+import { BufferCollector, freeBuffer } from '../../../../src/kernel/index.js'
 import { concat, drain, fileProblem, sha256Of } from '../files.js'
 import type { BackupHeader } from '../header.js'
 import { type BackupFile, bytesOf, FORMAT_VERSION, type Manifest } from '../manifest.js'
@@ -50,8 +50,8 @@ export class BucketDraft implements BackupDraft {
   /** Whether the pool has a block intact, for those that have been checked or uploaded. */
   readonly #isStored = new Map<string, boolean>()
   readonly #uploaded: string[] = []
-  /** The latest uploads, oldest first. Each resolves with its buffer, which a later block reuses. */
-  readonly #uploads: Promise<Buffer>[] = []
+  /** The latest uploads, oldest first. */
+  readonly #uploads: Promise<void>[] = []
   readonly #collector = new BufferCollector()
 
   private constructor(
@@ -96,9 +96,9 @@ export class BucketDraft implements BackupDraft {
     return this.#hasAll(blocks)
   }
 
-  async write({ path, check = drain }: NewFile, chunks: Chunks): Promise<BackupFile> {
+  async write({ path, bytes, check = drain }: NewFile, chunks: Chunks): Promise<BackupFile> {
     const refs: string[] = []
-    await check(this.#upload(Buffer.alloc(0), chunks, refs))
+    await check(this.#upload(Buffer.alloc(0), chunks, bytes, refs))
     return fileOfBlocks(path, refs)
   }
 
@@ -112,7 +112,9 @@ export class BucketDraft implements BackupDraft {
       at += bytes
     }
     if (!(await this.#hasAll(refs))) return undefined
-    await (file.check ?? drain)(this.#upload(start, file.read(earlier.bytes, file.bytes), refs))
+    await (file.check ?? drain)(
+      this.#upload(start, file.read(earlier.bytes, file.bytes), file.bytes - earlier.bytes, refs)
+    )
     return fileOfBlocks(file.path, refs)
   }
 
@@ -170,14 +172,18 @@ export class BucketDraft implements BackupDraft {
       )
   }
 
-  /** Passes a file's chunks through, while it stores `start` and them as blocks in the background. Adds each block to `refs`. */
-  async *#upload(start: Buffer, chunks: Chunks, refs: string[]): AsyncGenerator<Buffer> {
+  /**
+   * Passes a file's chunks through, while it stores `start` and them as blocks in the background. Adds each block to `refs`. The buffers are
+   * no larger than `chunkBytes` requires, and are freed at once. Otherwise even a small backup would cause a full garbage collection.
+   */
+  async *#upload(start: Buffer, chunks: Chunks, chunkBytes: number, refs: string[]): AsyncGenerator<Buffer> {
+    let bytesLeft = start.length + chunkBytes
     let hash = createHash('sha256')
     let buffer: Buffer | undefined
     let bytes = 0
     const flush = (full: Buffer) => {
       const block = this.#blockFor(hash.digest('hex'), bytes)
-      const upload = this.#store(block, full.subarray(0, bytes)).then(() => full)
+      const upload = this.#store(block, full.subarray(0, bytes)).then(() => freeBuffer(full))
       // A later block or the commit reports a failure.
       upload.catch(() => {})
       this.#uploads.push(upload)
@@ -188,15 +194,15 @@ export class BucketDraft implements BackupDraft {
     }
     const add = async (chunk: Buffer) => {
       for (let at = 0; at < chunk.length;) {
-        buffer ??=
-          this.#uploads.length < TRANSFERS_MAX
-            ? Buffer.allocUnsafe(BLOCK_BYTES)
-            : await this.#uploads.shift()!
+        if (this.#uploads.length === TRANSFERS_MAX) await this.#uploads.shift()
+        // A file from another node may be too long, which its check reports.
+        buffer ??= Buffer.allocUnsafe(bytesLeft > 0 ? Math.min(bytesLeft, BLOCK_BYTES) : BLOCK_BYTES)
         const copied = chunk.copy(buffer, bytes, at)
         hash.update(chunk.subarray(at, at + copied))
         at += copied
         bytes += copied
-        if (bytes === BLOCK_BYTES) flush(buffer)
+        bytesLeft -= copied
+        if (bytes === buffer.length) flush(buffer)
       }
     }
     await add(start)
@@ -252,7 +258,11 @@ export class BucketDraft implements BackupDraft {
   }
 
   async #isIntact(block: Block): Promise<boolean> {
-    return typeof (await this.options.pool.get(block).catch(fileProblem)) !== 'string'
+    const content = await this.options.pool.get(block).catch(fileProblem)
+    if (typeof content === 'string') return false
+    // Only a decrypted copy belongs to this draft. The object store may still use what it has returned.
+    if (this.options.keyId !== undefined) freeBuffer(content)
+    return true
   }
 
   #isListed(block: Block, sizes: ReadonlyMap<string, number | undefined>): boolean {

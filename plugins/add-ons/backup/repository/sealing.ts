@@ -1,4 +1,5 @@
 import { createCipheriv, createDecipheriv, createHmac, hkdfSync, randomBytes } from 'node:crypto'
+import { freeBuffer } from '../../../../src/kernel/index.js'
 
 // The cryptography of sealed backups. docs/reference/backup-format.md specifies it, and none of it may change within a format.
 
@@ -65,7 +66,10 @@ export class DataKey {
 export function seal(key: Buffer, content: Buffer, context: Buffer): Buffer {
   const nonce = randomBytes(NONCE_BYTES)
   const cipher = createCipheriv(CIPHER, key, nonce).setAAD(context)
-  return Buffer.concat([nonce, cipher.update(content), cipher.final(), cipher.getAuthTag()])
+  const ciphertext = cipher.update(content)
+  const message = Buffer.concat([nonce, ciphertext, cipher.final(), cipher.getAuthTag()])
+  freeBuffer(ciphertext)
+  return message
 }
 
 /** The inverse of `seal`. Returns undefined unless the message was sealed with this key and context, and is unchanged. */
