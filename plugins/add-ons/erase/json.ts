@@ -1,5 +1,5 @@
 /** Reads JSON payloads, including the type information that Jackson adds to them. */
-import { type Node, type ParseError, parseTree } from 'jsonc-parser'
+import { type Node, parseTree } from 'jsonc-parser'
 import { DEPTH_MAX, type Edit, JAVA_CLASS, type Member, type Span, type Value } from './payload.js'
 
 /** The other forms of a Java type id: an array class, a generic class, and a name relative to the base class. */
@@ -11,12 +11,12 @@ const COLLECTION_CLASS =
 
 /** Parses strict JSON (RFC 8259), or returns undefined. */
 export function parseJson(text: string): Value | undefined {
-  const errors: ParseError[] = []
   try {
-    const root = parseTree(text, errors, { disallowComments: true })
-    return root === undefined || errors.length > 0 ? undefined : toValue(text, root, 0)
+    // This stops at the first error. `parseTree` tolerates errors, and would scan megabytes of another format to their end.
+    JSON.parse(text)
+    return toValue(text, parseTree(text)!, 0)
   } catch (error) {
-    if (error instanceof RangeError) return undefined
+    if (error instanceof SyntaxError || error instanceof RangeError) return undefined
     throw error
   }
 }
