@@ -1,5 +1,5 @@
 /** Reads JSON payloads, including the type information that Jackson adds to them. */
-import { type Node, parseTree } from 'jsonc-parser'
+import { type Node, type ParseError, parseTree } from 'jsonc-parser'
 import { DEPTH_MAX, type Edit, JAVA_CLASS, type Member, type Span, type Value } from './payload.js'
 
 /** The other forms of a Java type id: an array class, a generic class, and a name relative to the base class. */
@@ -8,15 +8,18 @@ const TYPE_ID = /^(\[+([BCDFIJSZ]|L[\w.$]+;)|([a-z_]\w*\.)+[A-Z][\w$]*<[\w.$,<> 
 const QUALIFIED_CLASS = /^(\[|kotlin\.|\w+\.\w+\.)/
 const COLLECTION_CLASS =
   /^(java\.util|kotlin\.collections|com\.google\.common\.collect)\..*(List|Set|Map|Queue|Deque|Collection)/
+const JSON_START = /^\s*([[{"\d-]|true|false|null)/
 
 /** Parses strict JSON (RFC 8259), or returns undefined. */
 export function parseJson(text: string): Value | undefined {
+  // The parser goes on after an error, so it would scan megabytes of another format to their end.
+  if (!JSON_START.test(text)) return undefined
+  const errors: ParseError[] = []
   try {
-    // This stops at the first error. `parseTree` tolerates errors, and would scan megabytes of another format to their end.
-    JSON.parse(text)
-    return toValue(text, parseTree(text)!, 0)
+    const root = parseTree(text, errors, { disallowComments: true })
+    return root === undefined || errors.length > 0 ? undefined : toValue(text, root, 0)
   } catch (error) {
-    if (error instanceof SyntaxError || error instanceof RangeError) return undefined
+    if (error instanceof RangeError) return undefined
     throw error
   }
 }
