@@ -35,6 +35,22 @@ t.test(
   }
 )
 
+t.test('entries are listed by id, whichever came first', async t => {
+  const roles = { a: 'PRIMARY', b: 'PASSIVE_BACKUP', c: 'PASSIVE_BACKUP' }
+  const tiered = await filled(t, roles)
+  const members = Object.entries(roles).map(([node, role]) => ({ node, role }))
+  await tiered.admin.createContext({ context: 'billing', roles: members })
+  await eventually(() => tiered.nodes.append('billing'))
+  await until('c has the event', () => tiered.nodes.node('c').eventStore.knownHead('billing') === 1)
+  tiered.nodes.crash('b')
+  const contexts = async () => (await listOn(tiered, 'c')).map(({ context }) => context)
+  for (const context of [CONTEXT, 'billing']) {
+    await tiered.admin.removeMember(context, 'c')
+    await until(`c has an entry of ${context}`, async () => (await contexts()).includes(context))
+  }
+  t.same(await contexts(), ['billing', CONTEXT])
+})
+
 t.test('a burst of commands shares the scans of the quarantine', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
   const { cluster, eventStore } = tiered.nodes.node('a')

@@ -76,7 +76,7 @@ export class QuarantineManager {
    * a scan share the next one, so a burst of requests cannot queue up.
    */
   readonly #refresh = batched<void>(new Mutex(), () => this.#readEntries())
-  /** Returns the current entries. Concurrent callers share the result, because it may require reading a file of each entry. */
+  /** Returns the entries, sorted by id. Concurrent callers share the result, because it may require reading a file of each entry. */
   readonly list = batched<void, QuarantineStatus[]>(new Mutex(), () => this.#describeEntries())
   readonly #nextPoll: DelayedTask
   readonly #comparisons: ComparisonCache
@@ -128,7 +128,7 @@ export class QuarantineManager {
       const { bytes, keptBecause } = state
       statuses.push({ id, context, reason, directory, atMs, bytes, ...tokens, keptBecause })
     }
-    return statuses
+    return statuses.sort((one, other) => (one.id < other.id ? -1 : 1))
   }
 
   /** Like `list`, but also compares the entries with the members, for up to five seconds. `id` selects a single entry. */
