@@ -6,13 +6,12 @@ import { type CommandContext, Connections } from '../connections.js'
 import { checkContextName } from '../target-context.js'
 import { Database } from './database.js'
 import type { Destination } from './kept-tokens.js'
+import { SearchSchedule } from './search-schedule.js'
 import { type Invocation, openSides, type Sides } from './sides.js'
 import { describeRefusal, SwitchOver } from './switch-over.js'
 import { guardAgainstReplacement, type Rehearsal, type Transfer } from './transfer.js'
 
 const FOLLOW_INTERVAL_MS = 200
-/** Searches of all holes take at most a twentieth of the time, however many there are. */
-const THOROUGH_PAUSE_FACTOR = 20
 const LAG_INTERVAL_MS = 2000
 
 /** Runs a migration in either direction: opens both sides, and follows the source until the user asks it to finish. */
@@ -127,13 +126,14 @@ export class Migration implements Invocation {
   }
 
   async #follow({ stores }: Sides, transfer: Transfer, switchOver: SwitchOver): Promise<void> {
-    let [changedAtMs, thoroughAtMs, lagsAtMs, lags] = [performance.now(), 0, 0, '']
+    const thoroughSearches = new SearchSchedule()
+    let [changedAtMs, lagsAtMs, lags] = [performance.now(), 0, '']
     while (!this.#interrupted.aborted) {
       const startedMs = performance.now()
-      const isThorough = startedMs >= thoroughAtMs
+      const isThorough = thoroughSearches.isDue(startedMs)
       const count = await transfer.catchUp(isThorough)
       const nowMs = performance.now()
-      if (isThorough) thoroughAtMs = nowMs + THOROUGH_PAUSE_FACTOR * (nowMs - startedMs)
+      if (isThorough) thoroughSearches.record(startedMs, nowMs)
       if (count > 0) changedAtMs = nowMs
       if (nowMs >= lagsAtMs && stores.length > 0) {
         lags = `, ${await switchOver.describeLags()}`
