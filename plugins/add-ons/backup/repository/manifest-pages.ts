@@ -9,7 +9,7 @@ import { BLOCK_BYTES, TRANSFERS_MAX } from './block-pool.js'
 const LISTS = ['segments', 'keys', 'indexes'] as const
 /** A page ends after a file whose hash starts with this, which is one in 16. So a change to a list does not move the later boundaries. */
 const BOUNDARY = '0'
-/** Without this bound, the files after the last boundary, which every manifest repeats, could be any number. */
+/** This also limits the files after the last page, which each manifest lists in full. */
 const PAGE_FILES_MAX = 32
 /** An entry has at most 200 kB. */
 const PAGE_BYTES_MAX = BLOCK_BYTES / 2
@@ -27,9 +27,11 @@ export async function storePages(
     for (const [i, file] of files.entries()) {
       entries.push(JSON.stringify(file))
       bytes += entries.at(-1)!.length
-      // The last file is the one that changes. A page of one file would not be worth its request.
-      const isBoundary = file.sha256.startsWith(BOUNDARY) && entries.length > 1 && i < files.length - 1
-      if (!isBoundary && entries.length < PAGE_FILES_MAX && bytes < PAGE_BYTES_MAX) continue
+      // A page of one file would not be worth its request.
+      const isBoundary = file.sha256.startsWith(BOUNDARY) && entries.length > 1
+      // The last file is the one that changes, so its page would be uploaded again with each backup.
+      const endsPage = (isBoundary || entries.length >= PAGE_FILES_MAX) && i < files.length - 1
+      if (!endsPage && bytes < PAGE_BYTES_MAX) continue
       const json = `[${entries.splice(0)}]`
       for (const page of [Buffer.from(json), Buffer.from(`${json}\n`)])
         pages.push(await store(page, sha256Of(page)))

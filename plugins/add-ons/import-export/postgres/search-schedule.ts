@@ -12,7 +12,7 @@ export class SearchSchedule {
   /** Records a search that has ended. */
   record(startedMs: number, endedMs: number): void {
     const durationMs = endedMs - startedMs
-    // A single slow search has probably waited for a server. An outage of a minute must not hide late rows for another twenty.
+    // One slow search has probably waited through an outage. Counting it would delay late rows for 20 times as long as the outage.
     this.#dueAtMs = endedMs + PAUSE_FACTOR * Math.min(durationMs, this.#lastDurationMs)
     this.#lastDurationMs = durationMs
   }

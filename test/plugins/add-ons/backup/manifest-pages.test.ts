@@ -25,3 +25,9 @@ t.test('a page ends at a boundary, or after 32 files', async t => {
   t.same(pageLengths, [5, 32, 32, 12])
   t.same(loaded, segments)
 })
+
+t.test('the last file, which changes with every backup, is in no page', async t => {
+  t.same((await paginate(5, [4])).pageLengths, [])
+  t.same((await paginate(32, [])).pageLengths, [])
+  t.same((await paginate(33, [])).pageLengths, [32])
+})
