@@ -262,7 +262,8 @@ export async function compareSides(
   }
 }
 
-async function warmUp(load: Load, periodSeconds: number): Promise<void> {
+/** Repeats a load until V8 has optimized its code. */
+export async function warmUp(load: Load, periodSeconds: number): Promise<void> {
   let operations = 0
   for (let period = 0; period < WARM_UP_PERIODS_MAX && operations < WARM_UP_OPERATIONS; period++)
     operations += (await closedLoop(load, periodSeconds)).perSecond! * periodSeconds

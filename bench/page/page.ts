@@ -17,7 +17,7 @@ import {
 
 const TEMPLATE = 'bench/page/template.md'
 
-const axonTable = (rows: readonly Row[]) =>
+const applicationTable = (rows: readonly Row[]) =>
   seriesTable(rows, ['', 'Runs on'], {
     perSecond: 'Per second',
     p50Ms: 'p50 ms',
@@ -28,10 +28,11 @@ const axonTable = (rows: readonly Row[]) =>
   })
 
 const TABLES: Readonly<Record<ScenarioName, (rows: readonly Row[]) => string>> = {
+  typescript: applicationTable,
   'one-node': peersTable,
   'three-nodes': peersTable,
-  'axon-5': axonTable,
-  axon: axonTable,
+  'axon-5': applicationTable,
+  axon: applicationTable,
   release: rows => changeTable(rows, ['perSecond', 'cpuMicros', 'mainMicros']),
   startup: rows =>
     seriesTable(rows, ['', 'System'], { elapsedMs: 'Start ms', cpuMs: 'CPU ms', megabytes: 'Idle MB' }),

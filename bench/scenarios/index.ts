@@ -6,9 +6,11 @@ import { messagingNodes } from './messaging-nodes.js'
 import { neighbours } from './neighbours.js'
 import { startup } from './startup.js'
 import { lastRelease, oneNode, threeNodes } from './throughput.js'
+import { typescript } from './typescript.js'
 
 /** The benchmarks behind docs/benchmarks.md, one for each section. */
 export const SCENARIOS = {
+  typescript,
   'one-node': oneNode,
   'three-nodes': threeNodes,
   'axon-5': axon5,

@@ -26,6 +26,7 @@ const STATEMENTS = {
 }
 
 export interface Postgres extends PeerSystem {
+  readonly url: string
   readonly jdbcUrl: string
   /** Does the maintenance that follows a bulk load now, so that it does not run during a measurement. */
   settle(): Promise<void>
@@ -50,6 +51,7 @@ export const POSTGRESQL: Peer<Postgres> = {
     }
     await retry('PostgreSQL creates the table', () => execute(TABLE))
     return Object.assign(systemOf(this.name, [server]), {
+      url: `postgresql://bench@127.0.0.1:${port}/postgres`,
       jdbcUrl: `jdbc:postgresql://127.0.0.1:${port}/postgres?user=bench`,
       connect: async () => new PostgresClient(port),
       settle: () => execute('VACUUM ANALYZE').then(() => execute('CHECKPOINT'))
