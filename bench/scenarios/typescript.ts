@@ -40,6 +40,7 @@ export async function typescript(run: Run): Promise<void> {
         { name: 'PostgreSQL', system: database, start: () => onPostgres(database.url) },
         ...(hasEmmett(run) ? [emmett] : []),
         { name: 'Myelin', system: myelin, start: () => onMyelin({ servers }) },
+        { name: 'Myelin, with grpc-js', system: myelin, start: () => onMyelin({ servers, transport: 'grpc-js' }) },
         { name: 'Myelin, with keys', system: myelin, start: () => onMyelin({ servers }, { hasKeys: true }) }
       ]
       await withSystems(

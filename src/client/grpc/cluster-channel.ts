@@ -7,8 +7,9 @@ import { abortable, sleep, within } from '../calls/waiting.js'
 import type { Channel, ChannelCall, ChannelListener } from '../channel.js'
 import { ClosedError, ConnectionError, hasCode, reasonOf } from '../errors.js'
 import { resolveEndpoints } from './endpoints.js'
-import { type ConnectionOptions, type Endpoint, NodeConnection } from './node-connection.js'
+import { type ConnectionOptions, NodeConnection } from './node-connection.js'
 import { identify, PlatformStream } from './platform-stream.js'
+import type { Endpoint } from './transport.js'
 
 /** How long a node may take to accept a connection and respond. */
 const NODE_TIMEOUT_MS = 5_000

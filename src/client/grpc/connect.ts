@@ -1,5 +1,4 @@
 import { createSecureContext } from 'node:tls'
-import { type ChannelCredentials, credentials, Metadata } from '@grpc/grpc-js'
 import type { Client } from '../api.js'
 import { retrying, TimedRetry } from '../calls/retry.js'
 import { Session } from '../calls/session.js'
@@ -19,12 +18,16 @@ import { type ResolvedOptions, resolveOptions } from '../options.js'
 import type { Schema } from '../types.js'
 import { ClusterChannel } from './cluster-channel.js'
 import type { ConnectOptions, TlsOptions } from './connect-options.js'
-import { allowAddresses } from './tls-credentials.js'
+import { GrpcJsTransport } from './grpc-js-transport.js'
+import { Http2Transport } from './http2-transport.js'
+import type { ConnectionOptions } from './node-connection.js'
+import { type Headers, mayUseProxy, type TransportOptions } from './transport.js'
 
 const MEMBERS = [
   'servers',
   'direct',
   'proxy',
+  'transport',
   'context',
   'token',
   'tls',
@@ -34,9 +37,6 @@ const MEMBERS = [
   'signal'
 ]
 const ADDRESS = /^(\[[\da-f:.]+\]|[\w.-]+)(?::(\d{1,5}))?$/i
-/** Limits a response. It is far above the server's default limit of 4 MiB, which an operator may raise. */
-const MESSAGE_BYTES_MAX = 256 * 1024 * 1024
-
 const TOKEN_TIMEOUT_MS = 10_000
 const HEADER_VALUE = /^[ -~]+$/
 
@@ -49,33 +49,23 @@ export async function connect<S extends Schema = Schema>(options: ConnectOptions
   const { servers = ['localhost'], context = 'default', token, tls = false, tags = {} } = options
   const { signal } = checkOptions({ signal: options.signal })
   const retryTimeoutMs = checkInteger('connectTimeoutMs', options.connectTimeoutMs ?? 5_000)
-  const tlsOptions = typeof tls === 'boolean' ? undefined : checkObject('tls', tls)
-  const servername = tlsOptions?.servername && checkName('tls.servername', tlsOptions.servername)
   if (checkArray('servers', servers).length === 0)
     throw invalid('servers', 'an array of at least one address', servers)
   for (const [key, value] of Object.entries(checkObject('tags', tags))) checkString(`tags.${key}`, value)
   const { direct = false, proxy } = options
   if (typeof direct !== 'boolean') throw invalid('direct', 'true or false', direct)
+  const transportOptions: TransportOptions = {
+    proxy: proxy === undefined ? (direct ? false : undefined) : proxy !== false && toProxy(proxy),
+    tls: tls === false ? undefined : toTlsOptions(tls === true ? {} : checkObject('tls', tls))
+  }
   const channel = new ClusterChannel(servers.map(toAddress), {
+    ...transportOptions,
+    Transport: chooseTransport(options.transport, transportOptions),
     client: resolved,
     tags,
     isDirect: direct,
-    proxy: proxy === undefined || proxy === false ? undefined : toProxy(proxy),
     heartbeatMs: checkInteger('heartbeatMs', options.heartbeatMs ?? 2_000, 1, 3_600_000),
-    headers: headersOf(resolved, context, token),
-    credentials: tls ? secureCredentials(tlsOptions) : credentials.createInsecure(),
-    channelOptions: {
-      // The client decides itself what is safe to send again.
-      'grpc.enable_retries': 0,
-      // Without this, grpc-js would share a connection, and its reconnect backoff, with other channels to the same address.
-      'grpc.use_local_subchannel_pool': 1,
-      'grpc.enable_channelz': 0,
-      // With the default of 64 KiB, a subscription's batch would arrive in pieces, a round trip apart.
-      'grpc-node.flow_control_window': 1024 * 1024,
-      'grpc.max_receive_message_length': MESSAGE_BYTES_MAX,
-      ...((direct || proxy !== undefined) && { 'grpc.enable_http_proxy': 0 }),
-      ...(servername && { 'grpc.ssl_target_name_override': servername, 'grpc.default_authority': servername })
-    }
+    headers: headersOf(resolved, context, token)
   })
   const connecting = new Session(channel, { ...resolved, retryTimeoutMs })
   try {
@@ -102,7 +92,19 @@ function toProxy(text: string): URL {
   return url
 }
 
-function secureCredentials(tls: TlsOptions = {}): ChannelCredentials {
+function chooseTransport(
+  name: ConnectOptions['transport'],
+  options: TransportOptions
+): ConnectionOptions['Transport'] {
+  if (name !== undefined && name !== 'http2' && name !== 'grpc-js')
+    throw invalid('transport', "'http2' or 'grpc-js'", name)
+  if (name === 'http2' && mayUseProxy(options))
+    throw new TypeError("The transport 'http2' cannot use a proxy. Set proxy to false, or omit transport")
+  return name === 'grpc-js' || mayUseProxy(options) ? GrpcJsTransport : Http2Transport
+}
+
+function toTlsOptions(tls: TlsOptions): TransportOptions['tls'] {
+  const servername = tls.servername ? checkName('tls.servername', tls.servername) : ''
   for (const name of ['ca', 'cert', 'key'] as const) {
     const value = tls[name]
     if (typeof value === 'string' && !value.includes('-----BEGIN'))
@@ -111,10 +113,11 @@ function secureCredentials(tls: TlsOptions = {}): ChannelCredentials {
   if ((tls.cert === undefined) !== (tls.key === undefined))
     throw new TypeError('tls.cert and tls.key must be given together')
   try {
-    const rejectUnauthorized = tls.rejectUnauthorized !== false
-    return allowAddresses(
-      credentials.createFromSecureContext(createSecureContext(tls), { rejectUnauthorized })
-    )
+    return {
+      secureContext: createSecureContext(tls),
+      rejectUnauthorized: tls.rejectUnauthorized !== false,
+      servername
+    }
   } catch (cause) {
     throw new TypeError(`tls is not valid: ${reasonOf(cause)}`, { cause })
   }
@@ -125,11 +128,9 @@ function headersOf(
   { clientId, clock }: ResolvedOptions,
   context: string,
   token: ConnectOptions['token']
-): () => Metadata | Promise<Metadata> {
+): ConnectionOptions['headers'] {
   if (!isHeaderValue(context)) throw invalid('context', 'the name of a context', context)
-  const common = new Metadata()
-  common.set('axoniq-context', context)
-  if (isHeaderValue(clientId)) common.set('axoniq-clientid', clientId)
+  const common = { 'axoniq-context': context, ...(isHeaderValue(clientId) && { 'axoniq-clientid': clientId }) }
   if (typeof token !== 'function') {
     const headers = token === undefined ? common : withToken(common, token)
     return () => headers
@@ -146,15 +147,13 @@ function headersOf(
   }
 }
 
-function withToken(common: Metadata, token: unknown): Metadata {
+function withToken(common: Headers, token: unknown): Headers {
   // The message must not quote the value, which may be a secret.
   if (!isHeaderValue(token))
     throw new TypeError(
       'token must be a non-empty string of printable ASCII characters, without a line break'
     )
-  const headers = common.clone()
-  headers.set('axoniq-access-token', token)
-  return headers
+  return { ...common, 'axoniq-access-token': token }
 }
 
 function isHeaderValue(value: unknown): value is string {
