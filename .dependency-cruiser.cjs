@@ -67,7 +67,7 @@ module.exports = {
       from: { path: area('client') },
       to: {
         // Of OpenTelemetry, only types: the test of the package lists what it imports.
-        pathNot: [area('client'), '^src/wire/generated/', 'node_modules/(@grpc/grpc-js|@opentelemetry/api)/'],
+        pathNot: [area('client'), '^src/wire/generated/', '^src/wire/http2/frames\\.ts$', 'node_modules/(@grpc/grpc-js|@opentelemetry/api)/'],
         dependencyTypesNot: ['core']
       }
     },
@@ -243,7 +243,8 @@ module.exports = {
           '^src/[^/]+/(index|testing)\\.ts$',
           '^src/wire/generated/',
           '^src/kernel/di/decorators\\.ts$',
-          '^src/wire/(grpc|http2)/index\\.ts$'
+          '^src/wire/(grpc|http2)/index\\.ts$',
+          '^src/wire/http2/frames\\.ts$'
         ]
       }
     }

@@ -74,7 +74,7 @@ export class Connection {
   readonly #socket: Socket
   readonly #output: FrameOutput
   readonly #headers: RequestHeaders
-  readonly #frames = new FrameReader()
+  readonly #frames = new FrameReader('server')
   readonly #decoder = new FieldDecoder(HEADER_TABLE_BYTES)
   readonly #calls = new InFlightMap<number, Call>()
   readonly #waiting: Call[] = []
@@ -125,9 +125,6 @@ export class Connection {
     settings.writeUInt32BE(STREAM_WINDOW_BYTES, 8)
     this.#output.write(FrameType.SETTINGS, 0, 0, settings)
     this.#output.writeInteger(FrameType.WINDOW_UPDATE, 0, CONNECTION_WINDOW_BYTES - INITIAL_WINDOW_BYTES)
-    // The reader is the server's, which expects the client's preface first.
-    this.#frames.push(PREFACE)
-    this.#frames.next()
   }
 
   /** Makes a call with one request message. Resolves when the status is OK. An exception from `listener` fails the connection. */

@@ -8,8 +8,8 @@ export interface ConnectOptions extends ClientOptions, Abortable {
   readonly direct?: boolean | undefined
   /** The `http://` URL of a proxy for all connections, or false for none. By default, gRPC reads `https_proxy`, `http_proxy` and `no_proxy`. */
   readonly proxy?: string | false | undefined
-  /** The implementation of gRPC. The default is `http2`, which is faster, or `grpc-js` if there is a proxy. */
-  readonly transport?: 'http2' | 'grpc-js' | undefined
+  /** The implementation of gRPC. The default is `own`, which is faster, or `grpc-js` if there is a proxy. */
+  readonly transport?: 'own' | 'grpc-js' | undefined
   /** Defaults to `default`. */
   readonly context?: string | undefined
   /** The access token. A function is called for every call, so it should cache its token for as long as that is valid. */

@@ -19,7 +19,7 @@ import type { Schema } from '../types.js'
 import { ClusterChannel } from './cluster-channel.js'
 import type { ConnectOptions, TlsOptions } from './connect-options.js'
 import { GrpcJsTransport } from './grpc-js-transport.js'
-import { Http2Transport } from './http2-transport.js'
+import { OwnTransport } from './own/own-transport.js'
 import type { ConnectionOptions } from './node-connection.js'
 import { type Headers, mayUseProxy, type TransportOptions } from './transport.js'
 
@@ -96,11 +96,11 @@ function chooseTransport(
   name: ConnectOptions['transport'],
   options: TransportOptions
 ): ConnectionOptions['Transport'] {
-  if (name !== undefined && name !== 'http2' && name !== 'grpc-js')
-    throw invalid('transport', "'http2' or 'grpc-js'", name)
-  if (name === 'http2' && mayUseProxy(options))
-    throw new TypeError("The transport 'http2' cannot use a proxy. Set proxy to false, or omit transport")
-  return name === 'grpc-js' || mayUseProxy(options) ? GrpcJsTransport : Http2Transport
+  if (name !== undefined && name !== 'own' && name !== 'grpc-js')
+    throw invalid('transport', "'own' or 'grpc-js'", name)
+  if (name === 'own' && mayUseProxy(options))
+    throw new TypeError("The transport 'own' cannot use a proxy. Set proxy to false, or omit transport")
+  return name === 'grpc-js' || mayUseProxy(options) ? GrpcJsTransport : OwnTransport
 }
 
 function toTlsOptions(tls: TlsOptions): TransportOptions['tls'] {

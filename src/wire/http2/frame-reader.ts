@@ -20,7 +20,7 @@ export interface Frame {
 const EMPTY = Buffer.alloc(0)
 
 /**
- * Splits a client's byte stream into frames. To avoid allocating an object per frame, the reader itself represents the current `Frame`.
+ * Splits a byte stream into frames. To avoid allocating an object per frame, the reader itself represents the current `Frame`.
  * Payloads are views of the input; only a frame that spans several chunks is copied.
  */
 export class FrameReader implements Frame {
@@ -35,7 +35,12 @@ export class FrameReader implements Frame {
   /** Buffer for a partially received frame or frame header. `#partialBytes` also tracks progress through the preface. */
   #partial: Buffer | undefined
   #partialBytes = 0
-  #hasPreface = false
+  #hasPreface: boolean
+
+  /** Only a client's bytes start with the preface. */
+  constructor(sender: 'client' | 'server' = 'client') {
+    this.#hasPreface = sender === 'server'
+  }
 
   /** Supplies the next chunk of input. Call `next` until it returns false before supplying another. */
   push(chunk: Buffer): void {

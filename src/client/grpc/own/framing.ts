@@ -1,18 +1,14 @@
 /** The prefix of each message in a gRPC stream: a byte that says whether it is compressed, and four for its length. */
-import { MESSAGE_BYTES_MAX, type Status, StatusCode } from './transport.js'
+import { MESSAGE_BYTES_MAX, type Status, StatusCode } from '../transport.js'
 
 const PREFIX_BYTES = 5
 
-/** Returns messages as one buffer, each with its prefix. */
-export function frameMessages(messages: readonly Buffer[]): Buffer {
-  const framed = Buffer.allocUnsafe(messages.reduce((sum, { length }) => sum + PREFIX_BYTES + length, 0))
-  let at = 0
-  for (const message of messages) {
-    framed[at] = 0
-    framed.writeUInt32BE(message.length, at + 1)
-    framed.set(message, at + PREFIX_BYTES)
-    at += PREFIX_BYTES + message.length
-  }
+/** Returns a copy of a message with its prefix. */
+export function frameMessage(message: Buffer): Buffer {
+  const framed = Buffer.allocUnsafe(PREFIX_BYTES + message.length)
+  framed[0] = 0
+  framed.writeUInt32BE(message.length, 1)
+  framed.set(message, PREFIX_BYTES)
   return framed
 }
 
