@@ -67,7 +67,12 @@ module.exports = {
       from: { path: area('client') },
       to: {
         // Of OpenTelemetry, only types: the test of the package lists what it imports.
-        pathNot: [area('client'), '^src/wire/generated/', '^src/wire/http2/frames\\.ts$', 'node_modules/(@grpc/grpc-js|@opentelemetry/api)/'],
+        pathNot: [
+          area('client'),
+          '^src/wire/generated/',
+          '^src/wire/http2/frames\\.ts$',
+          'node_modules/(@grpc/grpc-js|@opentelemetry/api)/'
+        ],
         dependencyTypesNot: ['core']
       }
     },

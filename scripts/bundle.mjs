@@ -193,7 +193,9 @@ async function bundleClient() {
     logLevel: 'warning',
     logOverride: { 'empty-import-meta': 'error' }
   })
-  const foreign = Object.keys(metafile.inputs).filter(path => !/^src\/(client|wire\/generated|wire\/http2)\//.test(path))
+  const foreign = Object.keys(metafile.inputs).filter(
+    path => !/^src\/(client|wire\/generated|wire\/http2)\//.test(path)
+  )
   if (foreign.length > 0) throw new Error(`The client must not import the server: ${foreign.join(', ')}`)
   const names = Object.keys(createRequire(import.meta.url)(outfile))
   writeFileSync(join(target, 'src/client.js'), `export {\n  ${names.join(',\n  ')}\n} from './client.cjs'\n`)

@@ -40,7 +40,16 @@ export async function typescript(run: Run): Promise<void> {
         { name: 'PostgreSQL', system: database, start: () => onPostgres(database.url) },
         ...(hasEmmett(run) ? [emmett] : []),
         { name: 'Myelin', system: myelin, start: () => onMyelin({ servers }) },
-        { name: 'Myelin, with grpc-js', system: myelin, start: () => onMyelin({ servers, transport: 'grpc-js' }) },
+        {
+          name: 'Myelin, with the cache',
+          system: myelin,
+          start: () => onMyelin({ servers, entityCache: { maxBytes: 64 * 1024 * 1024 } })
+        },
+        {
+          name: 'Myelin, with grpc-js',
+          system: myelin,
+          start: () => onMyelin({ servers, transport: 'grpc-js' })
+        },
         { name: 'Myelin, with keys', system: myelin, start: () => onMyelin({ servers }, { hasKeys: true }) }
       ]
       await withSystems(
@@ -64,7 +73,8 @@ async function compareRows(run: Run, sides: readonly Side[], applications: reado
     const series = await run.compare(title, subjects, schedule)
     const check = (name: string, baseName: string, min: number) => {
       const [own, base] = [name, baseName].map(wanted => series.find(each => each.name === wanted))
-      if (own && base) run.atLeast(`"${name}" relative to "${baseName}"`, ratioOf(own, base, 'perSecond'), min)
+      if (own && base)
+        run.atLeast(`"${name}" relative to "${baseName}"`, ratioOf(own, base, 'perSecond'), min)
     }
     check('Myelin', 'PostgreSQL, Emmett', toEmmett)
     check('Myelin, with the cache', 'PostgreSQL', toPostgres)

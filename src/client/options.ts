@@ -4,13 +4,18 @@ import { checkArray, checkFunction, checkInteger, checkName, checkObject } from 
 import { HandlerError, reasonOf } from './errors.js'
 import type { ClientOptions, Clock } from './types.js'
 
-export type ResolvedOptions = { readonly [Name in keyof ClientOptions]-?: NonNullable<ClientOptions[Name]> }
+export type ResolvedOptions = {
+  readonly [Name in keyof ClientOptions]-?: NonNullable<ClientOptions[Name]>
+} & {
+  readonly entityCache: { readonly maxAgeMs: number }
+}
 
 const MEMBERS = [
   'name',
   'clientId',
   'retryTimeoutMs',
   'concurrency',
+  'entityCache',
   'onError',
   'describeError',
   'middleware',
@@ -39,11 +44,16 @@ export function resolveOptions(
   checkObject('options', options, [...otherMembers, ...MEMBERS])
   const name = checkName('name', options.name ?? 'node')
   const randomId = checkFunction('randomId', options.randomId ?? randomUUID)
+  const cache = checkObject('entityCache', options.entityCache ?? { maxBytes: 0 }, ['maxBytes', 'maxAgeMs'])
   return {
     name,
     clientId: checkName('clientId', options.clientId ?? `${name}-${randomId().slice(-12)}`),
     retryTimeoutMs: checkInteger('retryTimeoutMs', options.retryTimeoutMs ?? 20_000),
     concurrency: checkInteger('concurrency', options.concurrency ?? 256, 1, 100_000),
+    entityCache: {
+      maxBytes: checkInteger('entityCache.maxBytes', cache.maxBytes),
+      maxAgeMs: checkInteger('entityCache.maxAgeMs', cache.maxAgeMs ?? 60_000, 1)
+    },
     onError: checkFunction('onError', options.onError ?? warn),
     describeError: checkFunction('describeError', options.describeError ?? reasonOf),
     middleware: checkArray('middleware', options.middleware ?? []).map((link, i) => {

@@ -232,6 +232,11 @@ export interface ClientOptions {
   readonly retryTimeoutMs?: number | undefined
   /** How many commands, and how many queries, this client handles at a time. Defaults to 256. */
   readonly concurrency?: number | undefined
+  /**
+   * Keeps the events that decisions have read or appended, so that the next decision about the same states appends without reading. A stale
+   * entity never decides anything, but erased data can stay in this process's memory for `maxAgeMs`, which defaults to 60,000.
+   */
+  readonly entityCache?: { readonly maxBytes: number; readonly maxAgeMs?: number | undefined } | undefined
   /** Receives the errors that the client recovers from by retrying, and the bugs of its handlers. Defaults to `process.emitWarning`. */
   readonly onError?: ((error: unknown) => void) | undefined
   /** Returns the text that the server receives for an error that a handler has thrown. Defaults to the error's message. */

@@ -346,7 +346,8 @@ export class TaggedTransaction implements IncomingTransaction<AppendResult> {
   }
 
   encodeResponse({ firstToken, count }: AppendResult): Buffer {
-    return encodeInt64Fields([firstToken, count, firstToken + count])
+    const response = encodeInt64Fields([firstToken, count, firstToken + count])
+    return withGeneration(response, GENERATION_FIELD, count > 0 ? this.extendedGeneration() : '')
   }
 }
 

@@ -3,7 +3,10 @@ import {
   type ContextStore,
   dcbFeature,
   type EventStore,
-  estimateQueryMemoryBytes
+  estimateQueryMemoryBytes,
+  GENERATION_FIELD,
+  readGeneration,
+  receiptFeature
 } from '../../../src/eventstore/index.js'
 import { yieldToEventLoop } from '../../../src/kernel/index.js'
 import { LoadStatesResponse } from '../../../src/wire/generated/states.js'
@@ -15,16 +18,20 @@ import {
   LastFields,
   READ,
   shallowSchema,
-  validateMessage
+  validateMessage,
+  wrapMessage
 } from '../../../src/wire/index.js'
 import type { Messages } from '../flow-controlled-stream.js'
 import { type EventServiceOptions, flowControlledMethod, withReadHooks } from '../methods.js'
-import { SourceField, sequencedIn } from './dcb-event-service.js'
+import { SourceField, sequencedIn, withGeneration } from './dcb-event-service.js'
 import type { StateCache, StateSnapshot } from './state-cache.js'
 
 /** Protobuf tags of states.proto. */
+const IDEMPOTENCY_KEY_TAG = 18
 const SNAPSHOT_KEY_TAG = 26
 const SaveTag = { state: 10, generation: 18, marker: 24, data: 34 } as const
+/** The number of the field `LoadStatesResponse.receipt`. */
+const RECEIPT_FIELD = 4
 const SAVE_REQUEST = shallowSchema('myelin.SaveStateSnapshotRequest')
 /** Room for everything in `StateSnapshots` but the data. */
 const ENVELOPE_BYTES = 8192
@@ -44,19 +51,25 @@ export function stateService(
   const bytesMax = Math.floor(Math.min(options.messageBytesMax / 2, cache.bytesMax / 4))
 
   async function* load(store: ContextStore, request: Buffer, call: ServerCall): AsyncGenerator<Messages> {
-    const { reads } = store.feature(dcbFeature)
+    const { reads, generations } = store.feature(dcbFeature)
     const states = reads.decodeStates(request)
     const keys = states.map(({ query }) => (hasSnapshots(query) ? keyOf(call, query) : undefined))
+    const known = readGeneration(request)
     const head = await reads.head()
+    const generation = known === undefined ? '' : await generations.issue(known)
+    const marker = withGeneration(encodeInt64Fields([head], SourceField.marker), GENERATION_FIELD, generation)
     // An empty batch asks for the memory of a large one.
     if (snapshotBytes(store, call, keys) > SMALL_BYTES_MAX) yield []
     const { batch, markers } = findSnapshots(store, call, keys, head)
     yield batch
     for (const [i, { criteria }] of states.entries()) {
       yield* reads.source({ from: markers[i]!, criteria }, sequencedIn(SourceField.event), head, call)
-      yield [encodeInt64Fields([head], SourceField.marker)]
+      yield [marker]
       if ((i + 1) % STATES_PER_TURN === 0) await yieldToEventLoop(options.clock)
     }
+    const fields = new LastFields(request)
+    if (fields.has(IDEMPOTENCY_KEY_TAG))
+      yield [await findReceipt(store, call, fields.text(IDEMPOTENCY_KEY_TAG))]
   }
 
   function snapshotBytes(
@@ -119,6 +132,12 @@ export function stateService(
       unaryMethod('/myelin.States/SaveSnapshot', save, { route: 'sameStore', operation: 'LIST_EVENTS' })
     ]
   }
+}
+
+/** Needs no read barrier of its own: the receipt of any event below the head has been applied with that event. */
+async function findReceipt(store: ContextStore, { rights }: ServerCall, key: string): Promise<Buffer> {
+  const found = await store.feature(receiptFeature).findApplied(rights.identity.id, key)
+  return wrapMessage(RECEIPT_FIELD, encodeInt64Fields(found ? [found.firstToken, found.count, 1] : []))
 }
 
 function hasSnapshots(query: Buffer): boolean {

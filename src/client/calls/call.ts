@@ -1,3 +1,4 @@
+import { BinaryWriter } from '@bufbuild/protobuf/wire'
 import type { Codec, Rpc } from '../../wire/generated/rpcs.js'
 import type { CallFailure, Channel, ChannelCall, ChannelListener } from '../channel.js'
 import { ConnectionError, MyelinError, toError } from '../errors.js'
@@ -9,6 +10,7 @@ const UNREAD_BYTES_MAX = 1024 * 1024
 const UNSENT_BYTES_MAX = 64 * 1024 * 1024
 /** Counted for each message, so that the number of empty messages is bounded too. */
 const MESSAGE_OVERHEAD_BYTES = 128
+const KEPT_WRITER_BYTES_MAX = 64 * 1024
 
 /** One call on a channel, with typed messages, and responses that are pulled instead of pushed. */
 export class Call<Request, Response> {
@@ -197,8 +199,16 @@ export class Call<Request, Response> {
   }
 }
 
+/** A new writer allocates several buffers as it grows, which takes longer than the encoding. */
+let idleWriter: BinaryWriter | undefined
+
 export function encode<T>(codec: Codec<T>, message: T): Buffer {
-  return asBuffer(codec.encode(message).finish())
+  const writer = idleWriter ?? new BinaryWriter()
+  // After an exception, it holds part of a message.
+  idleWriter = undefined
+  const bytes = codec.encode(message, writer).finish()
+  if (bytes.length <= KEPT_WRITER_BYTES_MAX) idleWriter = writer
+  return asBuffer(bytes)
 }
 
 export function asBuffer(bytes: Uint8Array): Buffer {

@@ -49,6 +49,18 @@ export class Session {
     return Call.open(this.channel, rpc, [signal, this.closed])
   }
 
+  /** Opens a call, sends its only request, and half-closes it. */
+  async request<Request, Response>(
+    rpc: Rpc<Request, Response>,
+    request: NoInfer<Request>,
+    signal?: AbortSignal
+  ): Promise<Call<Request, Response>> {
+    const call = await this.open(rpc, signal)
+    call.write(request)
+    call.end()
+    return call
+  }
+
   /** Opens an account, if the channel counts memory. */
   reserve(): HeldMemory | undefined {
     return this.channel.reserve?.()

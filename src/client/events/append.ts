@@ -13,6 +13,8 @@ import { eventsOf, keyedRequests, type Transaction } from './transaction.js'
 const INCONCLUSIVE_CODES = ['AXONIQ-0001', 'AXONIQ-1500', 'AXONIQ-3001', 'AXONIQ-9500', 'AXONIQ-10003']
 
 export class Append {
+  /** The generation of the condition, extended to the stored events. It is set only if the server has confirmed them directly. */
+  generationId: string | undefined
   /** A position at or before the one that any attempt can get. */
   readonly #floor: number
   readonly #signal: AbortSignal | undefined
@@ -68,12 +70,16 @@ export class Append {
         rpcs.Receipts.Append,
         keyedRequests(transaction, this.#key, this.#commandId)
       )
+      this.generationId = receipt.generation
       const result = this.#stored(receipt.firstToken + receipt.count)
       if (!(receipt.isRepeat && this.#isExplicit)) return result
       return { ...(await this.receipts.outcomeOf(receipt)), marker: result.marker }
     }
-    if (transaction.isTagged)
-      return this.#stored((await this.#commit(rpcs.DcbEventStore.Append)).consistencyMarker)
+    if (transaction.isTagged) {
+      const { consistencyMarker, generation } = await this.#commit(rpcs.DcbEventStore.Append)
+      this.generationId = generation
+      return this.#stored(consistencyMarker)
+    }
     await this.#commit(rpcs.EventStore.AppendEvent)
     return this.#stored(undefined)
   }

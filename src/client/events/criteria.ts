@@ -1,4 +1,9 @@
-import type { Criterion as EncodedCriterion, Tag } from '../../wire/generated/dcb.js'
+import {
+  type Criterion as EncodedCriterion,
+  SourceEventsRequest,
+  type Tag
+} from '../../wire/generated/dcb.js'
+import { encode } from '../calls/call.js'
 import { checkArray, checkName, checkObject, checkString, invalid } from '../check.js'
 import { storedTypesOf } from '../model/versions.js'
 import type { Criteria, Criterion, EventReader, Tags } from '../types.js'
@@ -6,12 +11,14 @@ import type { Criteria, Criterion, EventReader, Tags } from '../types.js'
 export type EncodedCriteria = EncodedCriterion[]
 
 export function encodeTags(name: string, tags: Tags): Tag[] {
-  return Object.entries(checkObject(name, tags)).flatMap(([key, values]) =>
-    Array.from(Array.isArray(values) ? values : [values], value => ({
-      key: Buffer.from(checkName(`A key of ${name}`, key)),
-      value: Buffer.from(checkString(`${name}.${key}`, value))
-    }))
-  )
+  const encoded: Tag[] = []
+  for (const [key, values] of Object.entries(checkObject(name, tags)))
+    for (const value of Array.isArray(values) ? values : [values])
+      encoded.push({
+        key: Buffer.from(checkName(`A key of ${name}`, key)),
+        value: Buffer.from(checkString(`${name}.${key}`, value))
+      })
+  return encoded
 }
 
 /**
@@ -22,7 +29,7 @@ export function encodeCriteria(criteria: Criteria): EncodedCriteria {
   if (criteria === 'all') return []
   if (!Array.isArray(criteria) || criteria.length === 0)
     throw invalid('criteria', "an array of at least one criterion, or 'all'", criteria)
-  return Array.from(criteria, (criterion: Criterion, i) => {
+  return [...criteria].map((criterion: Criterion, i) => {
     const name = `criteria[${i}]`
     checkObject(name, criterion, ['types', 'tags'])
     const types = 'types' in criterion ? selectTypes(`${name}.types`, criterion.types) : []
@@ -34,11 +41,11 @@ export function encodeCriteria(criteria: Criteria): EncodedCriteria {
 
 function selectTypes(name: string, types: readonly (string | EventReader)[]): string[] {
   if (checkArray(name, types).length === 0) throw invalid(name, 'omitted or not empty', types)
-  return Array.from(types).flatMap(type =>
-    typeof Object(type).parse === 'function'
-      ? storedTypesOf(type as EventReader)
-      : checkName(`Each of ${name}`, type)
-  )
+  const names: string[] = []
+  for (const type of types)
+    if (typeof type !== 'string' && typeof type?.parse === 'function') names.push(...storedTypesOf(type))
+    else names.push(checkName(`Each of ${name}`, type))
+  return names
 }
 
 function selectTags(name: string, tags: Tags): Tag[] {
@@ -52,8 +59,14 @@ function selectTags(name: string, tags: Tags): Tag[] {
 }
 
 /** Returns the criteria that match what any of the given ones match. */
-export function unionOf(all: readonly Criteria[]): Criteria {
-  return all.includes('all') ? 'all' : (all.flat() as Criterion[])
+export function unionOf(all: readonly EncodedCriteria[]): EncodedCriteria {
+  if (all.length === 1) return all[0]!
+  return all.some(criteria => criteria.length === 0) ? [] : all.flat()
+}
+
+/** Returns a text that is the same only for the same criteria. */
+export function keyOf(criterion: EncodedCriteria): string {
+  return encode(SourceEventsRequest, { fromSequence: 0, criterion }).toString('latin1')
 }
 
 /** Returns whether an event matches the criteria, by the same rules as the server. */

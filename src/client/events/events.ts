@@ -11,7 +11,7 @@ import type {
   Sourced,
   StreamOptions
 } from '../api.js'
-import { Backoff, isTransient, retrying, TimedRetry } from '../calls/retry.js'
+import { isTransient, retrying, TimedRetry } from '../calls/retry.js'
 import type { Session } from '../calls/session.js'
 import {
   checkArray,
@@ -23,7 +23,7 @@ import {
   checkString,
   invalid
 } from '../check.js'
-import { ConflictError, OutcomeUnknownError } from '../errors.js'
+import { OutcomeUnknownError } from '../errors.js'
 import { MESSAGE_MEMBERS } from '../messages.js'
 import { detached, sending } from '../middleware/chain.js'
 import { type Outcome, toAppended, toDecided } from '../model/decision.js'
@@ -41,7 +41,6 @@ import type { Runner } from '../projections/runner.js'
 import type {
   Abortable,
   AggregateEvent,
-  Awaitable,
   Criteria,
   NewEvent,
   Snapshot,
@@ -49,27 +48,26 @@ import type {
   SubscribeOptions
 } from '../types.js'
 import { Append } from './append.js'
-import { encodeCriteria, unionOf } from './criteria.js'
+import { encodeCriteria } from './criteria.js'
+import { type Decide, DecisionRun, type DecisionServices } from './decision-run.js'
+import { EntityCache } from './entity-cache.js'
 import { type Erasable, erase } from './erase.js'
 import { StateLoader } from './load.js'
 import { Reader } from './reader.js'
-import { type Key, Receipts } from './receipts.js'
-import { changedKeys, RetryQueue } from './retry-queue.js'
+import { explicitKey, type Key, Receipts } from './receipts.js'
+import { RetryQueue } from './retry-queue.js'
 import { cancelSchedule, schedule } from './schedules.js'
 import { Subscription } from './subscription.js'
-import { toClassicEvent, toTransaction } from './transaction.js'
+import { encodeCondition, toClassicEvent, toTransaction } from './transaction.js'
 import { parsing } from './typed-reads.js'
 
 type Appendable = NewEvent | DefinedEvent
 type NamedStates = Readonly<Record<string, State>>
-type Decide = (values: unknown) => Awaitable<readonly Appendable[]>
 
 /** Implements `Events`, which documents the methods. It checks the arguments, and leaves the calls to the other files here. */
 export class EventsClient {
   readonly #reader: Reader
-  readonly #receipts: Receipts
-  readonly #states: StateLoader
-  readonly #retries: RetryQueue
+  readonly #services: DecisionServices
   /** Lets concurrent calls of `reached` share their polls. */
   readonly #observers = new WeakMap<object, Runner>()
 
@@ -78,9 +76,14 @@ export class EventsClient {
     private readonly commands: Host['commands']
   ) {
     this.#reader = new Reader(session)
-    this.#receipts = new Receipts(session, this.#reader)
-    this.#states = new StateLoader(session, this.#reader)
-    this.#retries = new RetryQueue(session)
+    const { entityCache } = session.options
+    this.#services = {
+      session,
+      loader: new StateLoader(session, this.#reader),
+      receipts: new Receipts(session, this.#reader),
+      retries: new RetryQueue(session),
+      cache: entityCache.maxBytes > 0 ? new EntityCache(session, entityCache) : undefined
+    }
   }
 
   async append(events: readonly Appendable[], options: AppendOptions = {}): Promise<Appended> {
@@ -104,15 +107,21 @@ export class EventsClient {
     key: Key | undefined
   ): Promise<Outcome> {
     const { session } = this
-    const append = (sent: readonly NewEvent[]) =>
-      new Append(session, this.#receipts, toTransaction(session, sent, condition), { key, signal }).run()
+    const append = (sent: readonly NewEvent[]) => {
+      const transaction = toTransaction(
+        session,
+        sent,
+        condition === undefined ? undefined : encodeCondition(condition)
+      )
+      return new Append(session, this.#services.receipts, transaction, { key, signal }).run()
+    }
     return session.track(sending(session, 'append', events, append))
   }
 
   async decide(states: NamedStates, decide: Decide, options: DecideOptions = {}): Promise<Decided> {
     const { result } = checkOptions(options, 'attempts', 'idempotencyKey', 'result')
     if (result !== undefined) checkFunction('result', result)
-    const outcome = await this.session.track(this.#decide(states, decide, options))
+    const outcome = await this.session.track(new DecisionRun(this.#services, states, decide, options).run())
     // An empty list of events would pass for a decision to do nothing.
     if (outcome.isRepeat && outcome.ids.length === 0)
       throw new OutcomeUnknownError(
@@ -121,41 +130,11 @@ export class EventsClient {
     return toDecided(outcome, options)
   }
 
-  async #decide(states: NamedStates, decide: Decide, options: DecideOptions): Promise<Outcome> {
-    const { list, byName } = listStates(states)
-    checkFunction('decide', decide)
-    const { signal } = options
-    const attempts = checkInteger('attempts', options.attempts ?? 10, 1)
-    const key = explicitKey(options.idempotencyKey, true)
-    const criteria = unionOf(list.map(state => state.criteria))
-    const attempt = async (): Promise<Outcome | { conflict: ConflictError; keys: string[] }> => {
-      const { values, marker } = await this.#states.load(list, signal)
-      // Looked up after the read, so that `decide` never sees the events of its own request.
-      const earlier = key && (await this.#receipts.find(key.key, signal))
-      if (earlier !== undefined) return earlier
-      const events = checkArray('The result of decide', await decide(byName(values)))
-      if (events.length === 0) return { ids: [], marker, readEvents: () => [] }
-      return this.#resolving(events, resolved =>
-        this.#append(resolved, { condition: { criteria, marker }, signal }, key).catch(error => {
-          // `append` never mistakes its own success for a conflict, so deciding again cannot repeat a decision that was stored.
-          if (!(error instanceof ConflictError)) throw error
-          return { conflict: error, keys: changedKeys(list, resolved) }
-        })
-      )
-    }
-    const backoff = new Backoff(this.session, signal)
-    let outcome = await attempt()
-    for (let conflicts = 1; 'conflict' in outcome; conflicts++) {
-      if (conflicts === attempts) throw outcome.conflict
-      await backoff.wait()
-      outcome = await this.#retries.run(outcome.keys, signal, attempt)
-    }
-    return outcome
-  }
-
   async load(states: NamedStates, options: Abortable = {}): Promise<unknown> {
     const { list, byName } = listStates(states)
-    return byName((await this.#states.load(list, checkOptions(options).signal)).values)
+    const { signal } = checkOptions(options)
+    const criteria = list.map(state => encodeCriteria(state.criteria))
+    return byName((await this.#services.loader.load({ states: list, criteria, signal })).values)
   }
 
   source(criteria: Criteria, options: ReadOptions = {}): Sourced {
@@ -212,7 +191,9 @@ export class EventsClient {
     events: readonly (Erasable | RunnableProcess)[],
     options: Abortable = {}
   ): Promise<Erasure> {
-    return this.session.track(erase(this.session, tag, events, options))
+    return this.session.track(
+      erase(this.session, tag, events, options).finally(() => this.#services.cache?.clear())
+    )
   }
 
   async head(options: Abortable = {}): Promise<number> {
@@ -265,10 +246,4 @@ export class EventsClient {
   async subscribe(name: string, handle: BatchHandler, options: SubscribeOptions = {}): Promise<void> {
     return this.session.track(detached(() => new Subscription(this.session, name, handle, options).run()))
   }
-}
-
-function explicitKey(key: string | undefined, eventsMayDiffer: boolean): Key | undefined {
-  return key === undefined
-    ? undefined
-    : { key: checkName('idempotencyKey', key), expiresAt: 0, eventsMayDiffer }
 }

@@ -164,10 +164,7 @@ export class Reader {
     request: NoInfer<Request> & { history: string },
     signal: AbortSignal | undefined
   ): Promise<Call<Request, Response | null>> {
-    const call = failOnMove(await this.session.open(trackingHistory(rpc, request), signal))
-    call.write(request)
-    call.end()
-    return call
+    return failOnMove(await this.session.request(trackingHistory(rpc, request), request, signal))
   }
 }
 

@@ -3,6 +3,7 @@ import type { Receipt } from '../../wire/generated/receipts.js'
 import { rpcs } from '../../wire/generated/rpcs.js'
 import { retrying, TimedRetry } from '../calls/retry.js'
 import type { Session } from '../calls/session.js'
+import { checkName } from '../check.js'
 import { hasCode } from '../errors.js'
 import type { Outcome } from '../model/decision.js'
 import type { StoredEvent } from '../types.js'
@@ -19,6 +20,13 @@ export interface Key {
   readonly key: string
   readonly expiresAt: number
   readonly eventsMayDiffer: boolean
+}
+
+/** Checks the key that the application has given, if any. */
+export function explicitKey(key: string | undefined, eventsMayDiffer: boolean): Key | undefined {
+  return key === undefined
+    ? undefined
+    : { key: checkName('idempotencyKey', key), expiresAt: 0, eventsMayDiffer }
 }
 
 /** Generates automatic keys, and turns receipts into results (ADR 61). */
@@ -43,14 +51,13 @@ export class Receipts {
     this.#pausedUntilMs = this.session.options.clock.monotonicMs() + PAUSE_MS[reason]
   }
 
-  /** Returns the result of the append that has used an explicit key, if there was one. */
-  async find(key: string, signal: AbortSignal | undefined): Promise<Outcome | undefined> {
-    const receipt = await retrying(new TimedRetry(this.session, signal), async () => {
+  /** Returns the receipt of an explicit key. It has `isRepeat` if an append has used the key. */
+  find(key: string, signal: AbortSignal | undefined): Promise<Receipt> {
+    return retrying(new TimedRetry(this.session, signal), async () => {
       const call = await this.session.open(rpcs.Receipts.Find, signal)
       call.write({ key })
       return call.response()
     })
-    return receipt.isRepeat ? this.outcomeOf(receipt) : undefined
   }
 
   /** Reads a receipt's events. The outcome has none if they cannot be read, because the append has succeeded nevertheless. */

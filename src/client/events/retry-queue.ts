@@ -1,8 +1,7 @@
 import type { Session } from '../calls/session.js'
 import { abortable, within } from '../calls/waiting.js'
-import type { State } from '../model/state.js'
 import type { NewEvent } from '../types.js'
-import { encodeCriteria, encodeTags, matches } from './criteria.js'
+import { type EncodedCriteria, encodeTags, keyOf, matches } from './criteria.js'
 
 /**
  * Lets the decisions of a client take turns after a conflict, if they change the same state. Only one of them can succeed at a time, so a
@@ -29,12 +28,7 @@ export class RetryQueue {
 }
 
 /** Returns a key for each state that selects one of the events. Decisions that merely read the same state need not take turns. */
-export function changedKeys(states: readonly State[], events: readonly NewEvent[]): string[] {
+export function changedKeys(states: readonly EncodedCriteria[], events: readonly NewEvent[]): string[] {
   const encoded = events.map(({ type, tags = {} }) => ({ type, tags: encodeTags('tags', tags) }))
-  return states.flatMap(state => {
-    const criteria = encodeCriteria(state.criteria)
-    return encoded.some(({ type, tags }) => matches(criteria, type, tags))
-      ? JSON.stringify(state.criteria)
-      : []
-  })
+  return states.filter(criteria => encoded.some(({ type, tags }) => matches(criteria, type, tags))).map(keyOf)
 }

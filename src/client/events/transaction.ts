@@ -1,5 +1,5 @@
 /** Checks and encodes an append once, so that every attempt sends the same bytes. */
-import { AppendEventsRequest, type TaggedEvent } from '../../wire/generated/dcb.js'
+import { AppendEventsRequest, type ConsistencyCondition, type TaggedEvent } from '../../wire/generated/dcb.js'
 import { Event } from '../../wire/generated/event.js'
 import { KeyedAppendRequest } from '../../wire/generated/receipts.js'
 import { asBuffer, encode } from '../calls/call.js'
@@ -32,10 +32,15 @@ export type Guard =
   /** The first new event of each aggregate. */
   | { readonly aggregates: readonly AggregatePosition[] }
 
+export function encodeCondition(condition: Condition): ConsistencyCondition {
+  const { criteria, marker } = checkObject('condition', condition, ['criteria', 'marker'])
+  return { criterion: encodeCriteria(criteria), consistencyMarker: checkInteger('condition.marker', marker) }
+}
+
 export function toTransaction(
   session: Session,
   events: readonly NewEvent[],
-  condition?: Condition
+  condition?: ConsistencyCondition
 ): Transaction {
   if (checkArray('events', events).length === 0)
     throw invalid('events', 'an array of at least one event', events)
@@ -46,13 +51,14 @@ export function toTransaction(
 }
 
 /** Returns the events of a transaction with tags or a condition as a read would, given the position after its last one. */
-export function eventsOf({ requests }: Transaction, marker: number): StoredEvent[] {
-  return requests.map((request, i) =>
-    fromSequenced({
-      sequence: marker - requests.length + i,
-      event: AppendEventsRequest.decode(request).event[0]!.event
-    })
-  )
+export function eventsOf(transaction: Transaction, marker: number): StoredEvent[] {
+  const events = taggedEventsOf(transaction)
+  return events.map(({ event }, i) => fromSequenced({ sequence: marker - events.length + i, event }))
+}
+
+/** Returns the events of a transaction with tags or a condition, as they were sent. */
+export function taggedEventsOf({ requests }: Transaction): TaggedEvent[] {
+  return requests.map(request => AppendEventsRequest.decode(request).event[0]!)
 }
 
 /** Returns the requests of a transaction for Receipts.Append. */
@@ -98,7 +104,7 @@ export function toClassicEvent(
 }
 
 function classic(session: Session, events: readonly NewEvent[]): Transaction {
-  const converted = Array.from(events, (event, i) => toClassicEvent(session, `events[${i}]`, event))
+  const converted = [...events].map((event, i) => toClassicEvent(session, `events[${i}]`, event))
   const aggregates = new Map<string, { first: AggregatePosition; count: number }>()
   for (const [i, { aggregate }] of events.entries()) {
     if (aggregate === undefined) continue
@@ -120,21 +126,16 @@ function classic(session: Session, events: readonly NewEvent[]): Transaction {
 function tagged(
   session: Session,
   events: readonly NewEvent[],
-  condition: Condition | undefined
+  condition: ConsistencyCondition | undefined
 ): Transaction {
-  const converted = Array.from(events, (event, i) => toTaggedEvent(session, `events[${i}]`, event))
-  if (condition !== undefined) checkObject('condition', condition, ['criteria', 'marker'])
-  const guard = condition && {
-    criteria: encodeCriteria(condition.criteria),
-    marker: checkInteger('condition.marker', condition.marker)
-  }
-  const encodedCondition = guard && { criterion: guard.criteria, consistencyMarker: guard.marker }
+  const converted = [...events].map((event, i) => toTaggedEvent(session, `events[${i}]`, event))
+  const guard = condition && { criteria: condition.criterion, marker: condition.consistencyMarker }
   const isGuarded = guard && converted.some(({ event, tag }) => matches(guard.criteria, event!.name, tag))
   return {
     isTagged: true,
     // One message per event, because the server's limit on a message is lower than its limit on a transaction.
     requests: converted.map((event, i) =>
-      encode(AppendEventsRequest, { condition: i === 0 ? encodedCondition : undefined, event: [event] })
+      encode(AppendEventsRequest, { condition: i === 0 ? condition : undefined, event: [event] })
     ),
     ids: converted.map(({ event }) => event!.identifier),
     guard: isGuarded ? guard : undefined

@@ -19,8 +19,8 @@ import type { Schema } from '../types.js'
 import { ClusterChannel } from './cluster-channel.js'
 import type { ConnectOptions, TlsOptions } from './connect-options.js'
 import { GrpcJsTransport } from './grpc-js-transport.js'
-import { OwnTransport } from './own/own-transport.js'
 import type { ConnectionOptions } from './node-connection.js'
+import { OwnTransport } from './own/own-transport.js'
 import { type Headers, mayUseProxy, type TransportOptions } from './transport.js'
 
 const MEMBERS = [
@@ -130,7 +130,10 @@ function headersOf(
   token: ConnectOptions['token']
 ): ConnectionOptions['headers'] {
   if (!isHeaderValue(context)) throw invalid('context', 'the name of a context', context)
-  const common = { 'axoniq-context': context, ...(isHeaderValue(clientId) && { 'axoniq-clientid': clientId }) }
+  const common = {
+    'axoniq-context': context,
+    ...(isHeaderValue(clientId) && { 'axoniq-clientid': clientId })
+  }
   if (typeof token !== 'function') {
     const headers = token === undefined ? common : withToken(common, token)
     return () => headers

@@ -56,7 +56,10 @@ export class GrpcJsTransport implements Transport {
   #toStatus({ code, details, metadata }: StatusObject): Status {
     const errorCode = metadata.get('axoniq-errorcode')[0]?.toString()
     if (errorCode !== undefined) return { code, description: details, errorCode }
-    const reason = details.replace(/^No connection established\. Last error: (Error: )?|\.? Resolution note: $/g, '')
+    const reason = details.replace(
+      /^No connection established\. Last error: (Error: )?|\.? Resolution note: $/g,
+      ''
+    )
     // If a proxy fails, grpc-js logs why, and reports no reason.
     const proxy = this.options.proxy ? this.options.proxy.origin : 'in the environment'
     return { code, description: reason === 'undefined' ? `the proxy ${proxy} did not open a tunnel` : reason }
@@ -68,7 +71,9 @@ function createClient({ address, ip }: Endpoint, { proxy, tls }: TransportOption
     tls === undefined
       ? credentials.createInsecure()
       : allowAddresses(
-          credentials.createFromSecureContext(tls.secureContext, { rejectUnauthorized: tls.rejectUnauthorized })
+          credentials.createFromSecureContext(tls.secureContext, {
+            rejectUnauthorized: tls.rejectUnauthorized
+          })
         )
   const servername = tls?.servername
   const options = {

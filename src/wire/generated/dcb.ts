@@ -40,6 +40,8 @@ export interface AppendEventsResponse {
   sequenceOfTheFirstEvent: number;
   transactionSize: number;
   consistencyMarker: number;
+  /** The generation of the condition, if it had one, extended to the new events. */
+  generation?: string | undefined;
 }
 
 export interface CancelScheduledEventRequest {
@@ -526,7 +528,7 @@ export const AppendEventsRequest: MessageFns<AppendEventsRequest> = {
 };
 
 function createBaseAppendEventsResponse(): AppendEventsResponse {
-  return { sequenceOfTheFirstEvent: 0, transactionSize: 0, consistencyMarker: 0 };
+  return { sequenceOfTheFirstEvent: 0, transactionSize: 0, consistencyMarker: 0, generation: undefined };
 }
 
 export const AppendEventsResponse: MessageFns<AppendEventsResponse> = {
@@ -539,6 +541,9 @@ export const AppendEventsResponse: MessageFns<AppendEventsResponse> = {
     }
     if (message.consistencyMarker !== 0) {
       writer.uint32(24).int64(message.consistencyMarker);
+    }
+    if (message.generation !== undefined) {
+      writer.uint32(8026).string(message.generation);
     }
     return writer;
   },
@@ -578,6 +583,14 @@ export const AppendEventsResponse: MessageFns<AppendEventsResponse> = {
             }
 
             message.consistencyMarker = longToNumber(reader.int64());
+            continue;
+          }
+          case 1003: {
+            if (tag !== 8026) {
+              break;
+            }
+
+            message.generation = reader.string();
             continue;
           }
         }

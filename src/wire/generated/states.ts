@@ -7,6 +7,7 @@
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { Criterion, SequencedEvent } from "./dcb.js";
+import { Receipt } from "./receipts.js";
 
 export const protobufPackage = "myelin";
 
@@ -24,14 +25,26 @@ export interface StateQuery {
 export interface LoadStatesRequest {
   /** At most 1,000. */
   state: StateQuery[];
+  /** Asks for the receipt of this key, as Receipts.Find does. If the call sends none, the server is too old. */
+  idempotencyKey?:
+    | string
+    | undefined;
+  /** As in SourceEventsRequest. */
+  generation?: string | undefined;
 }
 
 /** Extends SourceEventsResponse. */
 export interface LoadStatesResponse {
-  result: { $case: "event"; value: SequencedEvent } | { $case: "consistencyMarker"; value: number } | {
-    $case: "snapshots";
-    value: StateSnapshots;
-  } | undefined;
+  result:
+    | { $case: "event"; value: SequencedEvent }
+    | { $case: "consistencyMarker"; value: number }
+    | { $case: "snapshots"; value: StateSnapshots }
+    | //
+    /** Comes last. If its count is 0, the key has stored nothing below the marker. */
+    { $case: "receipt"; value: Receipt }
+    | undefined;
+  /** As in SourceEventsResponse. */
+  generation?: string | undefined;
 }
 
 export interface StateSnapshots {
@@ -118,13 +131,19 @@ export const StateQuery: MessageFns<StateQuery> = {
 };
 
 function createBaseLoadStatesRequest(): LoadStatesRequest {
-  return { state: [] };
+  return { state: [], idempotencyKey: undefined, generation: undefined };
 }
 
 export const LoadStatesRequest: MessageFns<LoadStatesRequest> = {
   encode(message: LoadStatesRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.state) {
       StateQuery.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.idempotencyKey !== undefined) {
+      writer.uint32(18).string(message.idempotencyKey);
+    }
+    if (message.generation !== undefined) {
+      writer.uint32(8026).string(message.generation);
     }
     return writer;
   },
@@ -150,6 +169,22 @@ export const LoadStatesRequest: MessageFns<LoadStatesRequest> = {
             message.state.push(StateQuery.decode(reader, reader.uint32()));
             continue;
           }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.idempotencyKey = reader.string();
+            continue;
+          }
+          case 1003: {
+            if (tag !== 8026) {
+              break;
+            }
+
+            message.generation = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
           throw new globalThis.Error("unexpected tag");
@@ -167,7 +202,7 @@ export const LoadStatesRequest: MessageFns<LoadStatesRequest> = {
 };
 
 function createBaseLoadStatesResponse(): LoadStatesResponse {
-  return { result: undefined };
+  return { result: undefined, generation: undefined };
 }
 
 export const LoadStatesResponse: MessageFns<LoadStatesResponse> = {
@@ -182,6 +217,12 @@ export const LoadStatesResponse: MessageFns<LoadStatesResponse> = {
       case "snapshots":
         StateSnapshots.encode(message.result.value, writer.uint32(26).fork()).join();
         break;
+      case "receipt":
+        Receipt.encode(message.result.value, writer.uint32(34).fork()).join();
+        break;
+    }
+    if (message.generation !== undefined) {
+      writer.uint32(8026).string(message.generation);
     }
     return writer;
   },
@@ -221,6 +262,22 @@ export const LoadStatesResponse: MessageFns<LoadStatesResponse> = {
             }
 
             message.result = { $case: "snapshots", value: StateSnapshots.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.result = { $case: "receipt", value: Receipt.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 1003: {
+            if (tag !== 8026) {
+              break;
+            }
+
+            message.generation = reader.string();
             continue;
           }
         }

@@ -80,7 +80,9 @@ export class RequestHeaders {
       this.#ordinals.set(key, this.#ordinals.size)
       this.#freeBytes -= bytes
     }
-    return String.fromCharCode(fits ? Prefix.added : Prefix.literal) + encodeString(name) + encodeString(value)
+    return (
+      String.fromCharCode(fits ? Prefix.added : Prefix.literal) + encodeString(name) + encodeString(value)
+    )
   }
 }
 

@@ -55,7 +55,10 @@ export class Sender {
 
   /** Writes the next DATA frame of a stream, and returns whether there was one. */
   #sendFrame(stream: Stream): boolean {
-    const length = Math.max(0, Math.min(stream.unsentBytes, stream.sendWindow, this.#roomBytes, FRAME_BYTES_MAX))
+    const length = Math.max(
+      0,
+      Math.min(stream.unsentBytes, stream.sendWindow, this.#roomBytes, FRAME_BYTES_MAX)
+    )
     const isLast = stream.isEnding && !stream.hasSentEnd && length === stream.unsentBytes
     if (length === 0 && !isLast) return false
     const at = this.output.begin(length, FrameType.DATA, isLast ? Flag.END_STREAM : 0, stream.id)

@@ -73,7 +73,7 @@ export class Stream implements ChannelCall {
 
   /** Moves the next `length` unsent bytes to `target`. */
   takeUnsent(target: Buffer, at: number, length: number): void {
-    for (let taken = 0; taken < length; ) {
+    for (let taken = 0; taken < length;) {
       const chunk = this.#unsent[0]!
       const copied = chunk.copy(target, at + taken, 0, length - taken)
       taken += copied

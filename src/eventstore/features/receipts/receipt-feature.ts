@@ -121,8 +121,13 @@ export class ReceiptApi {
 
   /** Returns the transaction that is stored under an explicit key, after a read barrier (Receipts.Find). */
   async find(caller: string, key: string): Promise<AppendResult | undefined> {
-    const claim = this.#claimOfKey({ caller, key, expiresAtMs: 0, fingerprint: 0 })
     await this.store.caughtUp()
+    return this.findApplied(caller, key)
+  }
+
+  /** Like `find`, for a caller that has passed a read barrier already. */
+  async findApplied(caller: string, key: string): Promise<AppendResult | undefined> {
+    const claim = this.#claimOfKey({ caller, key, expiresAtMs: 0, fingerprint: 0 })
     const refusal = await this.#refusalOf([claim])
     return refusal instanceof RepeatedAppend ? refusal.receipt : undefined
   }
