@@ -1,6 +1,6 @@
 import dns from 'node:dns'
 import { readFileSync } from 'node:fs'
-import t from 'tap'
+import t, { type Test } from 'tap'
 import { ConnectionError, type ConnectOptions, connect } from '../../src/client/entry.js'
 import { TestAuthority } from '../support/certificates.js'
 import { runMyelin } from '../support/command-line.js'
@@ -12,7 +12,10 @@ import { collect, failure } from './support/helpers.js'
 const PREFIX = 'axoniq.axonserver'
 const TOKEN = 'the-token-of-the-shop'
 
-t.test('a secured node', async t => {
+for (const transport of ['own', 'grpc-js'] as const)
+  t.test(`a secured node, with the transport ${transport}`, t => testSecuredNode(t, transport))
+
+async function testSecuredNode(t: Test, transport: ConnectOptions['transport']): Promise<void> {
   const directory = testDirectory(t)
   const authority = new TestAuthority(directory)
   const untrusted = new TestAuthority(directory, 'other')
@@ -36,7 +39,7 @@ t.test('a secured node', async t => {
     admin('register-application', '-a', name, '-r', 'USE_CONTEXT@default', '-T', token)
   await register('shop', TOKEN)
   const ca = readFileSync(authority.file)
-  const defaults = { servers: [server.address], tls: { ca }, token: TOKEN, connectTimeoutMs: 0 }
+  const defaults = { servers: [server.address], tls: { ca }, token: TOKEN, connectTimeoutMs: 0, transport }
   const append = async (options: ConnectOptions) => {
     const client = await connect({ ...defaults, ...options })
     await client.events.append([{ type: 'Noted' }]).finally(() => client.close())
@@ -116,4 +119,4 @@ t.test('a secured node', async t => {
     )
     t.match(await ended, { code: 'AXONIQ-1001' })
   })
-})
+}

@@ -104,7 +104,7 @@ export class StateLoader {
         signal?.throwIfAborted()
         const { result } = response
         if (result?.$case === 'event') {
-          entities?.[index]!.add(result.value)
+          entities?.[index]?.add(result.value)
           const value = states[index]!.evolve(values[index], fromSequenced(result.value))
           values[index] = isPromise(value) ? await value : value
           eventCount++

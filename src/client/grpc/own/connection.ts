@@ -247,8 +247,8 @@ export class Connection implements StreamOwner {
   #onGoAway(content: Buffer): void {
     const [lastId, code] = [content.readUInt32BE(0) & 0x7fffffff, content.readUInt32BE(4)]
     const details = content.length > 8 ? `: ${content.toString('utf8', 8, 264)}` : ''
-    const reason = `the server has closed it with the HTTP/2 error code ${code}${details}`
-    if (code !== Http2ErrorCode.NO_ERROR) return this.close(reason)
+    if (code !== Http2ErrorCode.NO_ERROR)
+      throw new Error(`the server has closed it with the HTTP/2 error code ${code}${details}`)
     this.callsLeft = 0
     this.#streamsMax = 0
     const refused = [...this.#waiting, ...this.#open.values().filter(({ id }) => id > lastId)]
