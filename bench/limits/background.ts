@@ -3,31 +3,25 @@ import assert from 'node:assert'
 import { once } from 'node:events'
 import { setTimeout as delay } from 'node:timers/promises'
 import { Worker } from 'node:worker_threads'
-import type { BackupStatus } from '../../plugins/add-ons/backup/backup-status.js'
-import type { ScrubStatus } from '../../src/api/index.js'
 import { BUCKET, startSeaweedFs } from '../../test/support/seaweedfs.js'
 import { TransformationClient } from '../../test/support/transformation-client.js'
 import { closedLoop, type Load } from '../measuring/load.js'
 import { type Metric, ratioOf, type Subject } from '../measuring/rounds.js'
 import type { Run } from '../measuring/run.js'
 import { type Myelin, withMyelin } from '../systems/myelin.js'
+import { backUp, request, scrubAll } from '../systems/myelin-operations.js'
 import { withSystems } from '../systems/system.js'
 import { fill, openLoad, WORKLOADS } from '../workloads.js'
 
 const CONTEXT = { classic: true, context: 'default' }
-const POLL_MS = 250
 const DEADLINE_MS = 600_000
 const QUERY = 'not payloadData contains "needle" | groupby(payloadType, count())'
 const DASHBOARDS = 10
 
 export function scrub(run: Run): Promise<void> {
   return withAppends(run, { events: 1_000_000, inFlight: 16 }, async (myelin, load) => {
-    const scrubAll = async () => {
-      await request(myelin, '/internal/scrub', { method: 'POST' })
-      while ((await json<ScrubStatus>(myelin, '/internal/scrub')).state === 'requested') await delay(POLL_MS)
-    }
     // As in production, the baseline includes the throttled background scrub.
-    run.atMost('p99 ratio', await ratioDuring(run, load, 'a scrub', 'p99Ms', scrubAll), 1.5)
+    run.atMost('p99 ratio', await ratioDuring(run, load, 'a scrub', 'p99Ms', () => scrubAll(myelin)), 1.5)
   })
 }
 
@@ -52,17 +46,6 @@ export function backupToBucket(run: Run): Promise<void> {
       }
     )
   )
-}
-
-async function backUp(myelin: Myelin, target: object): Promise<void> {
-  const headers = { 'Content-Type': 'application/json' }
-  await request(myelin, '/internal/backups', { method: 'POST', headers, body: JSON.stringify(target) })
-  for (;;) {
-    const { running, failed } = await json<BackupStatus>(myelin, '/v1/backups')
-    if (failed !== undefined) throw new Error(failed.reason)
-    if (running === undefined) return
-    await delay(POLL_MS)
-  }
 }
 
 export function search(run: Run): Promise<void> {
@@ -159,7 +142,7 @@ function ratioDuring(
   load: Load,
   name: string,
   metric: Metric,
-  task: (seconds: number) => Promise<void>
+  task: (seconds: number) => Promise<unknown>
 ): Promise<number> {
   const measure = async (seconds: number) => {
     const running = task(seconds)
@@ -173,14 +156,4 @@ async function ratioToBaseline(run: Run, load: Load, subject: Subject, metric: M
   const title = `classic append, ${load.inFlight} in flight`
   const [alone, beside] = await run.compare(title, [baseline, subject], { seconds: 4, warmUpSeconds: 0 })
   return ratioOf(beside!, alone!, metric)
-}
-
-async function request(myelin: Myelin, path: string, init?: RequestInit): Promise<Response> {
-  const response = await fetch(`${myelin.server().url}${path}`, init)
-  if (!response.ok) throw new Error(`${path}: ${await response.text()}`)
-  return response
-}
-
-async function json<T>(myelin: Myelin, path: string): Promise<T> {
-  return (await request(myelin, path)).json() as Promise<T>
 }

@@ -4,7 +4,6 @@ import { randomBytes } from 'node:crypto'
 import { mkdirSync, readFileSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
 import { promisify } from 'node:util'
-import type { BackupReport, BackupStatus } from '../../plugins/add-ons/backup/backup-status.js'
 import { ClusterProcesses } from '../../test/support/cluster-processes.js'
 import { BUCKET, startSeaweedFs } from '../../test/support/seaweedfs.js'
 import { shippedServer } from '../../test/support/shipped-server.js'
@@ -13,6 +12,7 @@ import { quantile } from '../measuring/rounds.js'
 import type { Run } from '../measuring/run.js'
 import { type Myelin, withMyelin } from '../systems/myelin.js'
 import { connectToMyelin } from '../systems/myelin-client.js'
+import { backUp } from '../systems/myelin-operations.js'
 import { BATCH_EVENTS, contextOf, retry, withSystems } from '../systems/system.js'
 import { EVENTS_PER_ENTITY, fill } from '../workloads.js'
 
@@ -47,21 +47,9 @@ export async function bucket(run: Run): Promise<void> {
   }
 }
 
-async function backUp(myelin: Myelin, request: object): Promise<BackupReport & { elapsedMs: number }> {
-  const { url } = myelin.server()
-  const startedMs = performance.now()
-  const headers = { 'Content-Type': 'application/json' }
-  await fetch(`${url}/internal/backups`, { method: 'POST', headers, body: JSON.stringify(request) })
-  for (; ; await delay(POLL_MS)) {
-    const { running, failed, last } = (await (await fetch(`${url}/v1/backups`)).json()) as BackupStatus
-    if (failed !== undefined) throw new Error(failed.reason)
-    if (running === undefined) return { ...last!, elapsedMs: performance.now() - startedMs }
-  }
-}
-
 async function measureBackups(run: Run, myelin: Myelin, classic: boolean, events: number): Promise<void> {
   const request = { url: OURS, keep: 5 }
-  const first = await backUp(myelin, request)
+  const first = await backUp(myelin, request, POLL_MS)
   console.log(
     `  first backup: ${(first.writtenBytes / 1e6).toFixed(0)} MB in ${(first.elapsedMs / 1000).toFixed(1)} s`
   )
@@ -74,7 +62,7 @@ async function measureBackups(run: Run, myelin: Myelin, classic: boolean, events
       await client.appendBatch({ firstEntity, entities: BATCH_EVENTS, firstSequence: 0 })
     // In a real minute, the periodic checkpoints would have written nearly all of this.
     await delay(6000)
-    later.push(await backUp(myelin, request))
+    later.push(await backUp(myelin, request, POLL_MS))
   }
   await client.close()
   for (const [name, member] of [

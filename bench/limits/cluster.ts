@@ -4,17 +4,15 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { handOver } from '../../test/cluster/processes/hand-over.js'
-import { until } from '../../test/support/until.js'
 import { openLoop, timed } from '../measuring/load.js'
 import { quantile, ratioOf } from '../measuring/rounds.js'
 import type { Run } from '../measuring/run.js'
-import { type Myelin, withMyelin } from '../systems/myelin.js'
-import { connectToMyelin } from '../systems/myelin-client.js'
+import { withMyelin } from '../systems/myelin.js'
+import { addNode } from '../systems/myelin-operations.js'
 import { compareSides, fill, openLoad, WORKLOADS, type Workload } from '../workloads.js'
 
 const ALL = [0, 1, 2]
 const CLASSIC = { classic: true }
-const JOIN_DEADLINE_MS = 600_000
 
 /** Measures calls that enter a cluster at another node than the leader or the handler. */
 export function forwarding(run: Run): Promise<void> {
@@ -54,7 +52,7 @@ export function joining(run: Run): Promise<void> {
     const load = (await openLoad(myelin, WORKLOADS['classic-append-1']))!
     const once = { rounds: 1, seconds: 5, warmUpSeconds: 0 }
     const before = await openLoop(load, 5, delay(1000 * run.schedule(once).seconds))
-    const during = await openLoop(load, 5, addNode(myelin, 'node-4')).finally(() => load.close())
+    const during = await openLoop(load, 5, addNode(myelin, 'node-4', CLASSIC)).finally(() => load.close())
     run.record('classic append, 200 per second', [
       { name: 'before', samples: [before] },
       { name: 'during a join', samples: [during] }
@@ -71,7 +69,7 @@ export function joining(run: Run): Promise<void> {
       ])
       execFileSync('find', [target, '-type', 'f', '-exec', 'sync', '{}', '+'])
     }).finally(() => rmSync(target, { recursive: true }))
-    const joined = await timed(() => addNode(myelin, 'node-5'))
+    const joined = await timed(() => addNode(myelin, 'node-5', CLASSIC))
     run.record('transferring the events', [
       { name: 'cp and fsync', samples: [copy] },
       { name: 'join', samples: [joined] }
@@ -81,20 +79,3 @@ export function joining(run: Run): Promise<void> {
 }
 
 /** Joins a node, and waits until it is a member and has all acknowledged events. */
-async function addNode({ cluster, nodes }: Myelin, name: string): Promise<void> {
-  const { internal } = await cluster.ports(nodes[0]!)
-  const response = await fetch(`${cluster.server(name).url}/v1/cluster`, {
-    method: 'POST',
-    headers: { 'Content-Type': 'application/json' },
-    body: JSON.stringify({ internalHostName: 'localhost', internalGrpcPort: internal })
-  })
-  if (!response.ok) throw new Error(`${name} failed to join: ${await response.text()}`)
-  const isMember = async () => {
-    const found = (await cluster.contexts(name)).find(({ context }) => context === 'classic')
-    return found?.changePending === false && found.roles.some(({ node }) => node === name)
-  }
-  await until(`${name} is a member`, isMember, JOIN_DEADLINE_MS)
-  // The node responds only once it has applied everything that was acknowledged before the call.
-  const client = await connectToMyelin(cluster.server(name).grpcPort, CLASSIC)
-  await client.source(-1, 0).finally(() => client.close())
-}

@@ -55,6 +55,7 @@ const TABLES: Readonly<Record<ScenarioName, (rows: readonly Row[]) => string>> =
       changeTable(rows.slice(0, 1), ['perSecond'])
     ].join('\n\n')
   },
+  scale: rows => changeTable(rows, ['perSecond', 'cpuMicros', 'elapsedMs', 'megabytes']),
   'messaging-nodes': rows =>
     seriesTable(rows, ['Operation', 'Clients connect to'], {
       mainMicros: "Leader's main thread µs",

@@ -4,6 +4,7 @@ import { failover } from './failover.js'
 import { growth } from './growth.js'
 import { messagingNodes } from './messaging-nodes.js'
 import { neighbours } from './neighbours.js'
+import { scale } from './scale.js'
 import { startup } from './startup.js'
 import { lastRelease, oneNode, threeNodes } from './throughput.js'
 import { typescript } from './typescript.js'
@@ -20,6 +21,7 @@ export const SCENARIOS = {
   neighbours,
   failover,
   growth,
+  scale,
   'messaging-nodes': messagingNodes
 } as const satisfies Record<string, Benchmark>
 export type ScenarioName = keyof typeof SCENARIOS

@@ -1,15 +1,18 @@
 // The content of the events and commands that all systems receive.
 
 export const EVENT_TYPE = 'com.acme.accounts.MoneyTransferred'
-export const PAYLOAD = JSON.stringify({
+const TRANSFER = {
   amount: 1250,
   currency: 'EUR',
   from: 'NL91ABNA0417164300',
   to: 'DE89370400440532013000',
   description: 'Invoice 2026-0417, office furniture, second of three instalments',
   bookedAt: '2026-04-17T09:30:00Z'
-})
-export const METADATA = { traceId: '0af7651916cd43dd8448eb211c80319c', correlationId: 'b7ad6b7169203331' }
+}
+/** Halves the size of a stored event, for a disk that cannot hold two copies of the largest stores otherwise. */
+const IS_SMALL = process.env.BENCH_SMALL_EVENTS === '1'
+export const PAYLOAD = JSON.stringify(IS_SMALL ? { amount: TRANSFER.amount } : TRANSFER)
+export const METADATA: Readonly<Record<string, string>> = IS_SMALL ? {} : { traceId: '0af7651916cd43dd8448eb211c80319c', correlationId: 'b7ad6b7169203331' }
 export const TENANT = 'acme'
 
 /** Placeholders in a `Template`. */
