@@ -16,7 +16,7 @@ import { Connection } from '../../src/client/grpc/own/connection.js'
 import { frameMessage, MessageSplitter } from '../../src/client/grpc/own/framing.js'
 import { OwnTransport } from '../../src/client/grpc/own/own-transport.js'
 import { type Headers, type Status, type Transport, WINDOW_BYTES } from '../../src/client/grpc/transport.js'
-import { FrameType } from '../../src/wire/http2/frames.js'
+import { FrameType, Setting } from '../../src/wire/http2/frames.js'
 import { until } from '../support/until.js'
 import { gate, range } from './support/helpers.js'
 
@@ -143,6 +143,16 @@ t.test('a cancelled call is never half-closed, and sends no more', async t => {
   for (let at = 24; at < input.length; at += 9 + input.readUIntBE(at, 3))
     if (input.readUInt32BE(at + 5) === 1) received.push(`${input[at + 3]}/${input[at + 4]}`)
   t.match(received.join(' '), /^1\/4( 0\/0)+ 3\/0$/)
+})
+
+t.test('the server is promised that, so that it need not wait after a half-close', async t => {
+  let settings: unknown
+  const record: Handler = (stream, headers) => {
+    settings = stream.session!.remoteSettings
+    echo(stream, headers)
+  }
+  await send((await serve(t, record, { remoteCustomSettings: [Setting.CANCELS_BY_RESET] })).transport)
+  t.match(settings, { customSettings: { [Setting.CANCELS_BY_RESET]: 1 } })
 })
 
 t.test('a paused call receives no more than a window, and holds up no other', async t => {

@@ -38,6 +38,8 @@ const FRAMES_PER_CHECK = 4
  */
 export class Http2Connection {
   readonly scheduler: SendScheduler
+  /** Whether the client has sent `Setting.CANCELS_BY_RESET`. */
+  cancelsByReset = false
   readonly #reader = new FrameReader()
   readonly #output: FrameWriter
   readonly #streams: StreamManager
@@ -241,7 +243,7 @@ export class Http2Connection {
     }
     this.#floodGuard.charge('settings')
     const { streamWindowBytes } = this.scheduler
-    applySettings(frame, this.scheduler)
+    applySettings(frame, this)
     const change = this.scheduler.streamWindowBytes - streamWindowBytes
     // Acknowledge first, so that the client knows that the data which follows uses the new window size (RFC 9113 §6.5.3).
     this.#output.begin(0, FrameType.SETTINGS, Flag.ACK, 0)

@@ -42,7 +42,12 @@ export const Setting = {
   MAX_CONCURRENT_STREAMS: 3,
   INITIAL_WINDOW_SIZE: 4,
   MAX_FRAME_SIZE: 5,
-  MAX_HEADER_LIST_SIZE: 6
+  MAX_HEADER_LIST_SIZE: 6,
+  /**
+   * Our own, which others ignore (§5.5). With the value 1, a client promises never to half-close a call in order to cancel it. It is not a
+   * header, because a proxy would pass that on without keeping the promise.
+   */
+  CANCELS_BY_RESET: 0xf4d7
 } as const
 
 export const FRAME_HEADER_BYTES = 9

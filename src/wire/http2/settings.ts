@@ -29,8 +29,12 @@ export function writeSettings(output: FrameWriter, limits: Http2Limits): void {
   }
 }
 
-/** Validates the client's SETTINGS and applies those that affect sending (RFC 9113 §6.5.2). */
-export function applySettings({ bytes, from, to }: Frame, scheduler: SendScheduler): void {
+/** Validates the client's SETTINGS and applies those that matter to a server (RFC 9113 §6.5.2). */
+export function applySettings(
+  { bytes, from, to }: Frame,
+  connection: { readonly scheduler: SendScheduler; cancelsByReset: boolean }
+): void {
+  const { scheduler } = connection
   if ((to - from) % SETTING_BYTES !== 0)
     throw new ConnectionError(Http2ErrorCode.FRAME_SIZE_ERROR, `invalid SETTINGS frame length ${to - from}`)
   for (let at = from; at < to; at += SETTING_BYTES) {
@@ -46,6 +50,9 @@ export function applySettings({ bytes, from, to }: Frame, scheduler: SendSchedul
         if (value > WINDOW_BYTES_MAX)
           throw invalidSetting('INITIAL_WINDOW_SIZE', value, Http2ErrorCode.FLOW_CONTROL_ERROR)
         scheduler.streamWindowBytes = value
+        break
+      case Setting.CANCELS_BY_RESET:
+        connection.cancelsByReset = value === 1
         break
       case Setting.MAX_FRAME_SIZE:
         // Validated but unused: frames larger than the default gain nothing, so the server never sends them.

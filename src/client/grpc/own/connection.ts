@@ -128,9 +128,10 @@ export class Connection implements StreamOwner {
   /** Sends the connection preface (RFC 9113 §3.4). */
   #greet(): void {
     this.#socket.write(PREFACE)
-    let at = this.#output.begin(2 * SETTING_BYTES, FrameType.SETTINGS, 0, 0)
+    let at = this.#output.begin(3 * SETTING_BYTES, FrameType.SETTINGS, 0, 0)
     const { bytes } = this.#output
     at = bytes.writeUInt32BE(0, bytes.writeUInt16BE(Setting.ENABLE_PUSH, at))
+    at = bytes.writeUInt32BE(1, bytes.writeUInt16BE(Setting.CANCELS_BY_RESET, at))
     bytes.writeUInt32BE(WINDOW_BYTES, bytes.writeUInt16BE(Setting.INITIAL_WINDOW_SIZE, at))
     this.#output.uint32Frame(FrameType.WINDOW_UPDATE, 0, CONNECTION_WINDOW_BYTES - INITIAL_WINDOW_BYTES)
   }

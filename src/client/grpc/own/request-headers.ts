@@ -8,8 +8,8 @@ export const TABLE_BYTES = 4096
 const FIELD_OVERHEAD_BYTES = 32
 /** The first bits of each representation (RFC 7541 §6). */
 const Prefix = { indexed: 0x80, added: 0x40, literal: 0x00, tableSize: 0x20 } as const
-/** It must not contain `grpc-node`, or Myelin waits a round trip after each half-close; see `mayBeNodeJsClient`. */
-const USER_AGENT = `grpc-myelin/${CLIENT_VERSION}`
+/** It must satisfy `mayBeNodeJsClient`, because a proxy such as HAProxy passes it on, and half-closes a call that we have reset. */
+const USER_AGENT = `myelin-client/${CLIENT_VERSION}`
 
 /**
  * Encodes the request headers of one connection (RFC 7541). It adds fields to the dynamic table for as long as they fit, and never evicts

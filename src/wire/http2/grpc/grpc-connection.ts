@@ -194,7 +194,8 @@ export class GrpcCall implements TransportCall, Http2StreamListener, MessageSink
   onComplete(): void {
     // This half-close commits the call, or ends it in order. A Node.js client also half-closes when it cancels, so wait for a possible
     // RST_STREAM.
-    if ((this.#kind === 'clientStream' || this.#kind === 'bidiStream') && this.metadata.mayBeNodeJsClient)
+    const mayBeCancelled = this.metadata.mayBeNodeJsClient && !this.connection.http2.cancelsByReset
+    if ((this.#kind === 'clientStream' || this.#kind === 'bidiStream') && mayBeCancelled)
       this.connection.afterRoundTrip(() => this.#listener?.onEnd())
     else this.#listener?.onEnd()
   }

@@ -2,10 +2,10 @@ import { gzipSync } from 'node:zlib'
 import t from 'tap'
 import { encodeLiteralFields } from '../../../../src/wire/http2/hpack/encoder-table.js'
 import { type GrpcCall, GrpcConnection } from '../../../../src/wire/http2/index.js'
-import { PREFACE } from '../../../../src/wire/http2/protocol.js'
+import { PREFACE, Setting } from '../../../../src/wire/http2/protocol.js'
 import { manualScheduler, unhurriedScheduler } from '../../../support/scheduler.js'
 import { connectionOptions } from '../support/body-server.js'
-import { frame, uint32 } from '../support/fake-socket.js'
+import { frame, setting, uint32 } from '../support/fake-socket.js'
 
 const request = Buffer.concat([
   Buffer.of(0x83, 0x86),
@@ -15,6 +15,29 @@ const request = Buffer.concat([
   ])
 ])
 const message = Buffer.of(0, 0, 0, 0, 1, 7)
+
+t.test('a half-close commits at once if the client has promised to cancel only by a reset', async t => {
+  for (const value of [0, 1]) {
+    let ends = 0
+    const listener = {
+      onMessage() {},
+      onEnd: () => void ends++,
+      onError() {},
+      onAbort: () => false,
+      onDrain() {}
+    }
+    const options = {
+      ...connectionOptions(),
+      scheduler: unhurriedScheduler(),
+      messageBytesMax: 100,
+      onCall: (call: GrpcCall) => call.start(listener, 'clientStream')
+    }
+    const { http2 } = new GrpcConnection({ schedule() {}, write() {}, end() {} }, 'test', options)
+    const settings = frame(4, 0, 0, setting(Setting.CANCELS_BY_RESET, value))
+    http2.receive(Buffer.concat([PREFACE, settings, frame(1, 4, 1, request), frame(0, 1, 1, message)]))
+    t.equal(ends, value)
+  }
+})
 
 t.test(
   'a half-close does not commit if the client cancels in the same write as its PING acknowledgment',
