@@ -155,6 +155,22 @@ t.test('the server is promised that, so that it need not wait after a half-close
   t.match(settings, { customSettings: { [Setting.CANCELS_BY_RESET]: 1 } })
 })
 
+t.test('a call that the server has reset sends no more', async t => {
+  const { sockets, transport } = await listen(t, createTcpServer())
+  const { call, status } = start(transport)
+  call.write(Buffer.concat([Buffer.alloc(100_000), HELLO]))
+  await until('the client has connected', () => sockets.length > 0)
+  let input = Buffer.alloc(0)
+  sockets[0]!.on('data', (chunk: Buffer) => (input = Buffer.concat([input, chunk]))).write(SETTINGS)
+  await until('the window is used up', () => input.length > 65_535)
+  const updates = [0, 1].map(id => frame(FrameType.WINDOW_UPDATE, 0, id, [1, 0, 0, 0]))
+  sockets[0]!.write(Buffer.concat([...updates, frame(FrameType.RST_STREAM, 0, 1, [0, 0, 0, 2])]))
+  await status
+  sockets[0]!.write(frame(FrameType.PING, 0, 0, Buffer.from('the ping')))
+  await until('the ping has been answered', () => input.includes('the ping'))
+  t.notOk(input.includes(HELLO))
+})
+
 t.test('a paused call receives no more than a window, and holds up no other', async t => {
   const message = frameMessage(Buffer.alloc(100_000))
   const { transport } = await serve(t, (stream, headers) =>

@@ -105,11 +105,10 @@ export class Connection implements StreamOwner {
   }
 
   release(stream: Stream): void {
+    this.#sender.forget(stream)
     if (!this.#open.delete(stream.id)) this.#waiting.delete(stream)
-    else if (!stream.hasSentEnd || !stream.hasReceivedEnd) {
-      this.#sender.forget(stream)
+    else if (!stream.hasSentEnd || !stream.hasReceivedEnd)
       this.#output.uint32Frame(FrameType.RST_STREAM, stream.id, Http2ErrorCode.CANCEL)
-    }
     this.#openWaiting()
   }
 
