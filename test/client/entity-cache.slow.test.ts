@@ -269,6 +269,36 @@ t.test('concurrent decisions of several clients each see all earlier events', as
   t.strictSame(await other.events.load([textsOf(book)]), [range(60).map(String)])
 })
 
+t.test('a cached entity gives no head start over a decision that is being retried', async t => {
+  const [{ note, events }, book] = [open(t), unique('book')]
+  const [retrying, released] = [gate(), gate()]
+  let runs = 0
+  const retried = events.decide([textsOf(book)], async () => {
+    if (runs++ === 0) await other.note([book], 'a')
+    else {
+      retrying.open()
+      await released.opened
+    }
+    return [Noted({ books: [book], text: 'c' })]
+  })
+  await retrying.opened
+  t.equal((await note([book], 'b')).calls, 'Source,Append')
+  released.open()
+  await retried
+  t.strictSame(await note([book], 'd'), { calls: 'Append', seen: ['a,b,c'] })
+})
+
+t.test('an aborted decision does not run its function', async t => {
+  const [{ note, events }, book] = [open(t), unique('book')]
+  await note([book], 'a')
+  let runs = 0
+  const decide = () => [Noted({ books: [book], text: `${runs++}` })]
+  await t.rejects(events.decide([textsOf(book)], decide, { signal: AbortSignal.abort() }), {
+    name: 'AbortError'
+  })
+  t.equal(runs, 0)
+})
+
 t.test('the least recently used entities make room, and a large one is not cached', async t => {
   const { note } = open(t, { entityCache: { maxBytes: 20_000 } })
   const [large, hot, cold] = [unique('book'), unique('book'), unique('book')]

@@ -80,6 +80,9 @@ export class DecisionRun {
    * or a decision without events must be made again after a read.
    */
   async #attemptUnread(cacheKeys: readonly string[]): Promise<Outcome | undefined> {
+    this.#signal?.throwIfAborted()
+    // A retry has to read first, so it would lose every time against decisions that do not.
+    if (this.services.retries.has(cacheKeys)) return undefined
     const basis = this.services.cache!.find(cacheKeys)
     if (basis === undefined) return undefined
     let events: readonly NewEvent[]

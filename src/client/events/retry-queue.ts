@@ -13,6 +13,11 @@ export class RetryQueue {
 
   constructor(private readonly session: Session) {}
 
+  /** Returns whether a retry with any of these keys is queued or running. */
+  has(keys: readonly string[]): boolean {
+    return keys.some(key => this.#last.has(key))
+  }
+
   /** Runs `retry` after the earlier ones with any of these keys, or after the retry timeout, because application code may hang. */
   run<T>(keys: readonly string[], signal: AbortSignal | undefined, retry: () => Promise<T>): Promise<T> {
     const { options, closed } = this.session
