@@ -135,7 +135,7 @@ export class FaultyProxy {
 }
 
 /** Splits a socket's input into a preface, if it has one, and frames (RFC 9113 §4.1). */
-function readFrames(socket: Socket, prefaceBytes: number, onFrame: (frame: Buffer) => void): void {
+export function readFrames(socket: Socket, prefaceBytes: number, onFrame: (frame: Buffer) => void): void {
   let input = Buffer.alloc(0)
   let pendingBytes = prefaceBytes
   socket.on('data', (chunk: Buffer) => {
