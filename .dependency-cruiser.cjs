@@ -71,7 +71,7 @@ module.exports = {
           area('client'),
           '^src/wire/generated/',
           '^src/wire/http2/frames\\.ts$',
-          'node_modules/(@grpc/grpc-js|@opentelemetry/api)/'
+          'node_modules/(@bufbuild/protobuf|@grpc/grpc-js|@opentelemetry/api)/'
         ],
         dependencyTypesNot: ['core']
       }

@@ -56,7 +56,9 @@ async function fillStores({ run, options, systems, sizes, titleOf }: Stores): Pr
   for (const [i, system] of systems.entries()) {
     const rates = await fill(system, sizes[i]!, options)
     // It fails if a file is deleted meanwhile, but still prints the sum.
-    const { stdout } = await exec('du', ['-sm', 'data'], { cwd: system.server().directory }).catch(error => error)
+    const { stdout } = await exec('du', ['-sm', 'data'], { cwd: system.server().directory }).catch(
+      error => error
+    )
     const sample = { perSecond: quantile(rates.slice(-3), 0.5), megabytes: Number.parseInt(stdout, 10) }
     series.push({ name: system.name, samples: [sample] })
   }
@@ -78,7 +80,12 @@ async function compareRestarts(stores: Stores): Promise<void> {
 
 async function compareCalls({ run, options, systems, titleOf }: Stores): Promise<void> {
   const compare = (workload: Workload, warmUpSeconds: number) =>
-    compareSystems(run, systems, { ...workload, ...options, title: titleOf(workload.title) }, { seconds: 1, warmUpSeconds })
+    compareSystems(
+      run,
+      systems,
+      { ...workload, ...options, title: titleOf(workload.title) },
+      { seconds: 1, warmUpSeconds }
+    )
   const recordMemory = (title: string) =>
     run.record(
       titleOf(title),

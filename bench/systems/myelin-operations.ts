@@ -30,7 +30,11 @@ export async function backUp(
   pollMs = POLL_MS
 ): Promise<BackupReport & { elapsedMs: number }> {
   const startedMs = performance.now()
-  await request(myelin, '/internal/backups', { method: 'POST', headers: JSON_HEADERS, body: JSON.stringify(target) })
+  await request(myelin, '/internal/backups', {
+    method: 'POST',
+    headers: JSON_HEADERS,
+    body: JSON.stringify(target)
+  })
   for (; ; await delay(pollMs)) {
     const { running, failed, last } = (await (await request(myelin, '/v1/backups')).json()) as BackupStatus
     if (failed !== undefined) throw new Error(failed.reason)
@@ -39,7 +43,11 @@ export async function backUp(
 }
 
 /** Lets a node that is running alone join the cluster, and waits until it has the events of a context. */
-export async function addNode({ cluster, nodes }: Myelin, name: string, options: ConnectOptions): Promise<void> {
+export async function addNode(
+  { cluster, nodes }: Myelin,
+  name: string,
+  options: ConnectOptions
+): Promise<void> {
   const { internal } = await cluster.ports(nodes[0]!)
   const response = await fetch(`${cluster.server(name).url}/v1/cluster`, {
     method: 'POST',

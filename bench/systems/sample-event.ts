@@ -12,7 +12,9 @@ const TRANSFER = {
 /** Halves the size of a stored event, for a disk that cannot hold two copies of the largest stores otherwise. */
 const IS_SMALL = process.env.BENCH_SMALL_EVENTS === '1'
 export const PAYLOAD = JSON.stringify(IS_SMALL ? { amount: TRANSFER.amount } : TRANSFER)
-export const METADATA: Readonly<Record<string, string>> = IS_SMALL ? {} : { traceId: '0af7651916cd43dd8448eb211c80319c', correlationId: 'b7ad6b7169203331' }
+export const METADATA: Readonly<Record<string, string>> = IS_SMALL
+  ? {}
+  : { traceId: '0af7651916cd43dd8448eb211c80319c', correlationId: 'b7ad6b7169203331' }
 export const TENANT = 'acme'
 
 /** Placeholders in a `Template`. */

@@ -5,9 +5,11 @@ import { OwnTransport } from '../../src/client/grpc/own/own-transport.js'
 import {
   type ChannelListener,
   type ClientOptions,
+  ConflictError,
   createClient,
   defineEvent,
   defineState,
+  type Middleware,
   Rejection,
   rpcs
 } from '../../src/client/index.js'
@@ -142,6 +144,30 @@ t.test('a stale entity causes no rejection, and no decision to do nothing', asyn
   await other.note([book], 'c')
   t.equal((await once(4, () => [])).ids.length, 1)
   t.match(await failure(once(9, refuse)), { code: 'TOO_SHORT' })
+})
+
+t.test('the refusal of events that a stale entity has caused does not fail the decision', async t => {
+  const [{ note, events }, book] = [open(t), unique('book')]
+  await note([book], 'a')
+  await other.note([book], 'b')
+  await events.decide([textsOf(book)], ([texts]) => [
+    Noted({ books: [book], text: texts!.length === 1 ? 'x'.repeat(5_000_000) : 'c' })
+  ])
+  t.strictSame(await events.load([textsOf(book)]), [['a', 'b', 'c']])
+})
+
+t.test('middleware that throws after the append does not cause a second one', async t => {
+  let error: Error | undefined
+  const send: Middleware['send'] = async (_sending, next) => {
+    const result = await next()
+    if (error !== undefined) throw error
+    return result
+  }
+  const [{ note, events }, book] = [open(t, { middleware: [{ send }] }), unique('book')]
+  await note([book], 'a')
+  for (error of [new Error('late'), new ConflictError('late')])
+    t.equal(await failure(note([book], 'b')), error)
+  t.strictSame(await events.load([textsOf(book)]), [['a', 'b', 'b']])
 })
 
 t.test('an append names the generation, whose end drops all entities', async t => {

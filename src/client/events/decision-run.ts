@@ -3,7 +3,7 @@ import type { DecideOptions } from '../api.js'
 import { Backoff } from '../calls/retry.js'
 import type { Session } from '../calls/session.js'
 import { checkArray, checkFunction, checkInteger } from '../check.js'
-import { ConflictError, hasCode, OutcomeUnknownError } from '../errors.js'
+import { ConflictError, hasCode, OutcomeUnknownError, UnavailableError } from '../errors.js'
 import { sending } from '../middleware/chain.js'
 import type { Outcome } from '../model/decision.js'
 import { type DefinedEvent, isDefined, resolveEvent } from '../model/event.js'
@@ -17,6 +17,8 @@ import type { Loaded, StateLoader } from './load.js'
 import { explicitKey, type Key, type Receipts } from './receipts.js'
 import { changedKeys, type RetryQueue } from './retry-queue.js'
 import { taggedEventsOf, toTransaction } from './transaction.js'
+
+const GENERATION_ENDED = 'AXONIQ-2021'
 
 export type Decide = (values: unknown) => Awaitable<readonly (NewEvent | DefinedEvent)[]>
 
@@ -44,6 +46,8 @@ export class DecisionRun {
   readonly #signal: AbortSignal | undefined
   /** Undefined if the decision does not use the cache, or no longer. */
   #cacheKeys: readonly string[] | undefined
+  /** An error does not tell, because middleware can throw during or after a successful append. */
+  #mayHaveStored = false
 
   constructor(
     private readonly services: DecisionServices,
@@ -76,8 +80,8 @@ export class DecisionRun {
   }
 
   /**
-   * Decides from cached entities. Only a successful append proves that they were current, so anything else returns undefined: a rejection
-   * or a decision without events must be made again after a read.
+   * Decides from cached entities. Only a successful append proves that they were current, so anything else returns undefined: a rejection,
+   * a decision without events, or one whose events are refused must be made again after a read.
    */
   async #attemptUnread(cacheKeys: readonly string[]): Promise<Outcome | undefined> {
     this.#signal?.throwIfAborted()
@@ -85,14 +89,15 @@ export class DecisionRun {
     if (this.services.retries.has(cacheKeys)) return undefined
     const basis = this.services.cache!.find(cacheKeys)
     if (basis === undefined) return undefined
-    let events: readonly NewEvent[]
     try {
-      events = await this.#eventsFor(await this.#fold(basis))
-    } catch {
+      const events = await this.#eventsFor(await this.#fold(basis))
+      const outcome = events.length === 0 ? undefined : await this.#append(events, basis.marker, basis)
+      return outcome === undefined || 'conflict' in outcome ? undefined : outcome
+    } catch (error) {
+      // An outage has used up the retry timeout already.
+      if (this.#mayHaveStored || error instanceof UnavailableError) throw error
       return undefined
     }
-    const outcome = events.length === 0 ? undefined : await this.#append(events, basis.marker, basis)
-    return outcome === undefined || 'conflict' in outcome ? undefined : outcome
   }
 
   async #attempt(): Promise<Outcome | Conflict> {
@@ -127,7 +132,7 @@ export class DecisionRun {
         entities: empty?.entities
       })
     } catch (error) {
-      if (!known || !hasGenerationEnded(error)) throw error
+      if (!known || !hasCode(error, GENERATION_ENDED)) throw error
       cache!.end(empty!)
       this.#cacheKeys = undefined
       return this.#load()
@@ -176,7 +181,11 @@ export class DecisionRun {
       return await sending(session, 'append', events, async sent => {
         const transaction = toTransaction(session, sent, condition)
         const append = new Append(session, receipts, transaction, { key: this.#key, signal: this.#signal })
-        const outcome = await append.run()
+        this.#mayHaveStored = true
+        const outcome = await append.run().catch((error: unknown) => {
+          this.#mayHaveStored = error instanceof OutcomeUnknownError || hasCode(error, 'AXONIQ-6101')
+          throw error
+        })
         const { generationId } = append
         if (basis && generationId)
           cache!.extend(basis, this.#criteria, {
@@ -187,17 +196,13 @@ export class DecisionRun {
         return outcome
       })
     } catch (error) {
+      if (this.#mayHaveStored) throw error
       // `Append` never mistakes its own success for a conflict, so deciding again cannot repeat a decision that was stored.
       if (error instanceof ConflictError)
         return { conflict: error, keys: changedKeys(this.#criteria, events) }
-      if (basis === undefined || !hasGenerationEnded(error)) throw error
+      if (basis === undefined || !hasCode(error, GENERATION_ENDED)) throw error
       cache!.end(basis)
       return undefined
     }
   }
-}
-
-/** An unknown outcome has the code of its cause, but an earlier attempt may have been stored. */
-function hasGenerationEnded(error: unknown): boolean {
-  return hasCode(error, 'AXONIQ-2021') && !(error instanceof OutcomeUnknownError)
 }
