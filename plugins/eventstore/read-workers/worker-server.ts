@@ -3,7 +3,7 @@ import type { MessagePort } from 'node:worker_threads'
 import { LRUCache } from 'lru-cache'
 import { type Limiter, Semaphore, systemClock, yieldToEventLoop } from '../../../src/kernel/index.js'
 import type { Cacheable, ReadTask, TaskCache, TaskFile, TaskOutput } from '../../../src/storage/index.js'
-import { type DescriptorReads, DiskReader } from './disk-reader.js'
+import { type DescriptorReads, DiskReader, threadDiskBytes } from './disk-reader.js'
 
 /** A job on its way to a worker. It is a tuple because cloning property names would cost more than cloning the values. */
 export type JobMessage = readonly [
@@ -44,10 +44,11 @@ const NODE_READS: DescriptorReads = {
         error ? reject(error) : resolve(bytes)
       )
     ),
-  nowMs: systemClock.monotonicMs
+  nowMs: systemClock.monotonicMs,
+  diskBytes: threadDiskBytes
 }
 
-/** The worker's end of a `WorkerPool`. It reads through descriptors that the main thread has opened, and never opens or closes a file. */
+/** The worker's end of a `WorkerPool`. It reads through descriptors that the main thread has opened, and never opens or closes one. */
 export class WorkerServer {
   readonly #tasks: ReadonlyMap<string, ReadTask<never, TaskOutput>>
   readonly #cache: TaskCache
