@@ -15,6 +15,7 @@ import {
   all,
   Clock,
   contribute,
+  defaultNumber,
   definePlugin,
   Fatal,
   HealthCheck,
@@ -44,6 +45,7 @@ import { readStreamOptions, STREAM_BINDINGS } from './streams/index.js'
 import { TRANSFORMATION_BINDINGS } from './transformations/index.js'
 
 const PREFIX = 'axoniq.axonserver'
+const READ_CACHE_SIZE = 'myelin.event.read-cache-size'
 /** Resolved here, because this is the only module of the plugin whose path is the same in the bundle. */
 const READ_WORKER = new URL('./read-workers/worker-main.js', import.meta.url)
 const EVENT_STORE = {
@@ -125,7 +127,8 @@ function optionsOf(settings: Settings): EventStoreOptions {
     suffix: settings.string(`${PREFIX}.event.events-suffix`)!,
     segmentBytesMax: settings.number(`${PREFIX}.event.segment-size`),
     tailBytesMax: settings.number('myelin.event.tail-cache-size'),
-    readCacheBytesMax: settings.number('myelin.event.read-cache-size'),
+    readCacheBytesMax: settings.number(READ_CACHE_SIZE),
+    readCacheInitialBytes: settings.isSet(READ_CACHE_SIZE) ? undefined : defaultNumber(READ_CACHE_SIZE),
     index: { filterBytesMax: settings.number('myelin.event.aggregate-filter-size') },
     unwrittenBytesMax: settings.number('myelin.event.unwritten-bytes-max'),
     limits: readAppendLimits(settings),

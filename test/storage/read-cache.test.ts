@@ -46,6 +46,20 @@ for (const bytesMax of [0, 100, 8192, MIB])
     t.same([cache.stats.bytes, cache.stats.entries, cache.partitions.size], [0, 0, 0])
   })
 
+t.test('the cache grows to its limit for reads that miss, but not for appends or streams', async t => {
+  const cache = new ReadCache(8 * MIB, STOPPED_CLOCK, MIB)
+  const partition = new CachePartition(cache)
+  read(partition, 1, 0, 500)
+  for (let i = 0; i < 5000; i++) partition.addEvent(2, i * EVENT.length, EVENT, 1, true)
+  for (let block = 0; block < 50; block++) partition.set(block, { byteLength: 128 * 1024 })
+  t.equal(cache.capacityBytes, MIB)
+  t.ok(cache.stats.bytes <= MIB)
+  read(partition, 3, 0, 3000)
+  t.equal(read(partition, 3, 0, 3000), 3000, 'a working set of three times the initial size fits')
+  read(partition, 4, 0, 20_000)
+  t.ok(cache.stats.bytes > 7 * MIB && cache.stats.bytes <= 8 * MIB)
+})
+
 t.test('scans of events and blocks do not displace hot data', async t => {
   const partition = new CachePartition(new ReadCache(MIB, STOPPED_CLOCK))
   let hits = 0

@@ -29,6 +29,8 @@ export interface CoreOptions {
   /** Extent size, in bytes. Tests lower it so that a little data fills several extents. It must not change once a context has data. */
   readonly extentBytes?: number
   readonly readCacheBytesMax: number
+  /** See `ReadResourceOptions.cacheInitialBytes`. */
+  readonly readCacheInitialBytes?: number | undefined
   readonly index?: IndexMemoryOptions
   /** The apply loop waits for the disk when more than this many applied bytes have not been written yet. */
   readonly unwrittenBytesMax: number

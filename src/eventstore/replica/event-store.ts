@@ -88,6 +88,7 @@ export class EventStore {
     this.readResources = createReadResources({
       clock: deps.clock,
       cacheBytesMax: options.readCacheBytesMax,
+      cacheInitialBytes: options.readCacheInitialBytes,
       tailsBytesMax: FULL_TAILS_MAX * options.tailBytesMax,
       workers: deps.readWorkers
     })

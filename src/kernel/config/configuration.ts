@@ -4,7 +4,13 @@ import type { Settings } from '../settings.js'
 import { ConfigurationError } from './configuration-error.js'
 import { fromDeclaration } from './declared-settings.js'
 import { type ConfigurationReport, effectiveProperties } from './effective.js'
-import { fitToMemory, type MemoryFit, memoryLimitBytes } from './memory-limit.js'
+import {
+  type AvailableMemory,
+  availableMemory,
+  fitToMemory,
+  type MemoryFit,
+  raisedDefaults
+} from './memory-limit.js'
 import { findMalformedValues, findUnescapedWindowsPaths, findUnknownKeys } from './mistakes.js'
 import { PropertyIndex } from './property-index.js'
 import { PROPERTY_TABLE } from './property-table.js'
@@ -83,7 +89,7 @@ export function createSettings(
 export function readConfiguration(options: ConfigLoadOptions): UncheckedConfiguration {
   const index = indexWith(options.declarations ?? [])
   const sources = readConfigurationSources(options, index)
-  return interpret(sources, index, options.env, options.cwd, options.memoryLimitBytes ?? memoryLimitBytes())
+  return interpret(sources, index, options.env, options.cwd, availableMemory(options.memoryLimitBytes))
 }
 
 const NOT_REVIEWED: SecurityReview = { refusals: [], warnings: [], exposures: [] }
@@ -93,7 +99,7 @@ function interpret(
   index: PropertyIndex,
   env: NodeJS.ProcessEnv,
   cwd: string,
-  limitBytes?: number
+  available?: AvailableMemory
 ): UncheckedConfiguration {
   const resolved = resolveValues(sources, index, env)
   const validation = validateProperties(index.properties, resolved.set.values())
@@ -101,10 +107,14 @@ function interpret(
   const viewOf = (values: typeof validation.values) =>
     new SettingsView({ index, values, set: resolved.set, cwd })
   const memory =
-    limitBytes === undefined || validation.problems.length > 0
+    available?.limitBytes === undefined || validation.problems.length > 0
       ? undefined
-      : fitToMemory(limitBytes, index.properties, viewOf(validation.values))
-  const settings = viewOf(new Map([...validation.values, ...(memory?.lowered ?? [])]))
+      : fitToMemory(available.limitBytes, index.properties, viewOf(validation.values))
+  const raised =
+    available === undefined || validation.problems.length > 0
+      ? undefined
+      : raisedDefaults(available, index.properties, viewOf(validation.values))
+  const settings = viewOf(new Map([...validation.values, ...(memory?.lowered ?? []), ...(raised ?? [])]))
   const security =
     validation.problems.length > 0
       ? NOT_REVIEWED
@@ -130,7 +140,7 @@ function interpret(
     notes: notesOf(resolved, settings, env),
     otherKeys: unknown.others,
     memory,
-    effective: () => effectiveProperties(index.properties, resolved.set, memory?.lowered)
+    effective: () => effectiveProperties(index.properties, resolved.set, memory?.lowered, raised)
   }
 }
 

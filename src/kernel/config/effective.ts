@@ -23,10 +23,12 @@ export const SECRET_MASK = '******'
 export function effectiveProperties(
   properties: readonly Property[],
   set: ReadonlyMap<string, ResolvedProperty>,
-  lowered: ReadonlyMap<string, number> = new Map()
+  lowered: ReadonlyMap<string, number> = new Map(),
+  raised: ReadonlyMap<string, number> = new Map()
 ): EffectiveProperty[] {
   const result: EffectiveProperty[] = []
   for (const [name, value] of lowered) result.push({ name, value: String(value), source: 'memory limit' })
+  for (const [name, value] of raised) result.push({ name, value: String(value), source: 'default' })
   for (const { match, text, where, secret } of set.values())
     result.push({ name: match.name, value: secret ? SECRET_MASK : withoutPassword(text), source: where })
   const names = new Set(result.map(({ name }) => name))

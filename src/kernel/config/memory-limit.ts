@@ -1,4 +1,6 @@
-/** Fits the defaults of the properties that take memory to the memory limit of a container or a systemd unit. */
+/** Fits the defaults of the properties that take memory to the machine, or to the memory limit of a container or a systemd unit. */
+import { totalmem } from 'node:os'
+import { getHeapStatistics } from 'node:v8'
 import { hasPlugin } from '../loader/default-plugins.js'
 import type { PluginSettings } from '../settings.js'
 import type { Property } from './property.js'
@@ -11,11 +13,16 @@ const BASE_BYTES = 200 * MIB
 const STEP = 1 / 32
 /** With less, an event of the maximum size could not be appended. */
 const FRACTION_MIN = 1 / 8
+const READ_CACHE = 'myelin.event.read-cache-size'
+/** The most that the read cache gets by default. The page cache needs memory too, and index entries are on the JavaScript heap. */
+const READ_CACHE_SHARES = { memory: 1 / 8, heap: 1 / 4 }
+/** V8 lets garbage grow in proportion to live memory, so a large cache may cost this many times its size. */
+const READ_CACHE_GROWTH_COST = 2
 
 /** The bytes that the node may need for each unit of a property. Memory that clients hold also leaves garbage and cached log entries. */
 const NODE_COSTS: Partial<Record<PropertyName, number>> = {
   'myelin.admission.memory-max': 2.5,
-  'myelin.event.read-cache-size': 1,
+  [READ_CACHE]: 1,
   'myelin.dcb.state-cache-size': 1,
   'myelin.event.aggregate-filter-size': 1,
   'myelin.event.tail-cache-size': 16,
@@ -31,11 +38,43 @@ export interface MemoryFit {
   readonly report: string
 }
 
+export interface AvailableMemory {
+  /** The limit of a container or a systemd unit, if there is one. */
+  readonly limitBytes: number | undefined
+  readonly machineBytes: number
+  readonly heapBytes: number
+}
+
+export function availableMemory(limitBytes = memoryLimitBytes()): AvailableMemory {
+  return { limitBytes, machineBytes: totalmem(), heapBytes: getHeapStatistics().heap_size_limit }
+}
+
 /** Returns the memory limit of this process's control group, or undefined if there is none. */
-export function memoryLimitBytes(): number | undefined {
+function memoryLimitBytes(): number | undefined {
   // Without a limit, Node.js returns undefined, 0 or about 2^63, depending on its version and that of the control groups.
   const bytes = process.constrainedMemory()
   return bytes > 0 && bytes < Number.MAX_SAFE_INTEGER ? bytes : undefined
+}
+
+/** Returns the default size of the read cache, if there is more memory than the node may need otherwise and the size is not set. */
+export function raisedDefaults(
+  { limitBytes, machineBytes, heapBytes }: AvailableMemory,
+  properties: readonly Property[],
+  settings: PluginSettings
+): ReadonlyMap<string, number> {
+  const memoryBytes = Math.min(limitBytes ?? machineBytes, machineBytes)
+  const neededBytes = costsOf(properties, settings).reduce(
+    (bytes, [name, cost]) => bytes + cost * (settings.optionalNumber(name) ?? 0),
+    BASE_BYTES
+  )
+  const baseBytes = settings.number(READ_CACHE)
+  const bytes = Math.min(
+    baseBytes + (memoryBytes - neededBytes) / READ_CACHE_GROWTH_COST,
+    READ_CACHE_SHARES.memory * memoryBytes,
+    READ_CACHE_SHARES.heap * heapBytes
+  )
+  const isRaised = bytes > baseBytes && !settings.isSet(READ_CACHE)
+  return new Map(isRaised ? [[READ_CACHE, MIB * Math.floor(bytes / MIB)]] : [])
 }
 
 /** Lowers the defaults by the least fraction with which the node fits into `limitBytes`. Values that are set stay as they are. */
@@ -44,10 +83,7 @@ export function fitToMemory(
   properties: readonly Property[],
   settings: PluginSettings
 ): MemoryFit {
-  const declared = properties.flatMap(({ name, plugin, memoryBytesPerUnit: cost }) =>
-    cost !== undefined && (plugin === undefined || hasPlugin(settings, plugin)) ? [[name, cost] as const] : []
-  )
-  const costs = [...Object.entries(NODE_COSTS), ...declared]
+  const costs = costsOf(properties, settings)
   const configured = (name: string) => settings.optionalNumber(name) ?? 0
   const isSet = (name: string) => settings.isSet(name)
   const valueAt = (name: string, fraction: number) =>
@@ -73,6 +109,13 @@ export function fitToMemory(
       `The limit is too small, so the node can be killed. Raise it${set.length > 0 ? `, or lower ${set.join(' or ')}` : ''}.`
   ]
   return { lowered, isTooSmall, report: report.filter(Boolean).join(' ') }
+}
+
+function costsOf(properties: readonly Property[], settings: PluginSettings): (readonly [string, number])[] {
+  const declared = properties.flatMap(({ name, plugin, memoryBytesPerUnit: cost }) =>
+    cost !== undefined && (plugin === undefined || hasPlugin(settings, plugin)) ? [[name, cost] as const] : []
+  )
+  return [...Object.entries(NODE_COSTS), ...declared]
 }
 
 function megabytes(bytes: number): string {

@@ -31,13 +31,18 @@ const AGING_RATE = 1 / 16
 const IDLE_MS = 5000
 /** Moving or freeing this much data takes about a millisecond. */
 const STEP_BYTES_MAX = 1024 * 1024
+/** A full cache grows by this many times the size of each event that was missing, which leaves room for its header and its index entry. */
+const GROWTH_FACTOR = 2
 
 /**
  * The node's cache of verified events, index entries and blocks (ADR 67). Each context has a partition, and may use all memory that the
  * others do not need: idle partitions and data that has long been unused make room first, and then the largest partition.
+ *
+ * Its capacity starts at `initialBytes`, and grows to `bytesMax` only as reads of entities miss. Appends and streams would fill any capacity.
  */
 export class ReadCache {
   readonly bytesMax: number
+  capacityBytes: number
   readonly pages: EventPages
   readonly stats = { bytes: 0, entries: 0, hits: 0, misses: 0, readsAhead: 0 }
   /** The partitions that have entries. */
@@ -48,9 +53,11 @@ export class ReadCache {
 
   constructor(
     bytesMax = defaultNumber('myelin.event.read-cache-size'),
-    readonly clock: Pick<Clock, 'defer' | 'monotonicMs'> = systemClock
+    readonly clock: Pick<Clock, 'defer' | 'monotonicMs'> = systemClock,
+    initialBytes = bytesMax
   ) {
     this.bytesMax = Math.min(bytesMax, BYTES_MAX)
+    this.capacityBytes = Math.min(initialBytes, this.bytesMax)
     this.pages = new EventPages(this.bytesMax)
   }
 
@@ -59,19 +66,25 @@ export class ReadCache {
     return ++this.#lastId
   }
 
+  /** Makes room for an event that a read has missed. Misses prove nothing until the cache has been full. */
+  grow(eventBytes: number): void {
+    if (this.evictedBytes > 0)
+      this.capacityBytes = Math.min(this.bytesMax, this.capacityBytes + GROWTH_FACTOR * eventBytes)
+  }
+
   /**
-   * Evicts entries until the cache is within its limit, and has room for `neededBytes`. Only reads of entities set `evictsIdle`, because
+   * Evicts entries until the cache is within its capacity, and has room for `neededBytes`. Only reads of entities set `evictsIdle`, because
    * replays and imports gain nothing from a larger share.
    */
   trim(neededBytes = 0, evictsIdle = false): void {
-    while (this.stats.bytes + neededBytes > this.bytesMax) {
+    while (this.stats.bytes + neededBytes > this.capacityBytes) {
       const { bytes } = this.stats
       let largest: CachePartition | undefined
       let hasExpired = false
       const idleBeforeMs = this.clock.monotonicMs() - IDLE_MS
       for (const partition of this.partitions) {
         const isIdle = evictsIdle && partition.readAtMs < idleBeforeMs
-        const before = isIdle ? Number.POSITIVE_INFINITY : this.evictedBytes - this.bytesMax / AGING_RATE
+        const before = isIdle ? Number.POSITIVE_INFINITY : this.evictedBytes - this.capacityBytes / AGING_RATE
         if (!hasExpired) hasExpired = partition.expire(before)
         if (partition.bytes > (largest?.bytes ?? 0)) largest = partition
       }
@@ -132,7 +145,7 @@ export class CachePartition implements TaskCache {
 
   set(key: Key, value: Cacheable, isAhead = false): void {
     const { byteLength } = value
-    if (byteLength > ENTRY_SHARE_MAX * this.shared.bytesMax) return
+    if (byteLength > ENTRY_SHARE_MAX * this.shared.capacityBytes) return
     const known = this.#entries.get(key)
     if (known === undefined) {
       // Make room first. Otherwise a block that exceeds the probation queue's share would evict itself.
@@ -154,6 +167,7 @@ export class CachePartition implements TaskCache {
     const { pages } = this.shared
     if (event.length > pages.eventBytesMax || pages.has(file, position)) return
     pages.add(this.#pageFor(this.#probation, event), file, position, event, uses)
+    if (!isAppended) this.shared.grow(event.length)
     this.shared.trim(0, !isAppended)
   }
 
@@ -188,8 +202,8 @@ export class CachePartition implements TaskCache {
 
   /** Whether further blocks of this total size are likely to stay in the probation queue until they are used. */
   canReadAhead(bytes: number): boolean {
-    const { bytesMax, stats } = this.shared
-    return this.#aheadBytes + bytes < PROBATION_SHARE * (this.bytes + bytesMax - stats.bytes)
+    const { capacityBytes, stats } = this.shared
+    return this.#aheadBytes + bytes < PROBATION_SHARE * (this.bytes + capacityBytes - stats.bytes)
   }
 
   loadAhead<T extends Cacheable>(key: number, load: () => Promise<T>, limiter: Limiter): void {

@@ -29,6 +29,8 @@ export class SoakCluster extends ManyContexts {
         'axoniq.axonserver.tags.node': node,
         // An hour must produce as many files as years do. A node keeps 128 segments open, and must reach that number before the baseline.
         'axoniq.axonserver.event.segment-size': '64KB',
+        // By default, the cache would grow with its misses, which would look like a leak.
+        'myelin.event.read-cache-size': '48MB',
         'myelin.scrub.interval': String(intervalMs)
       })
     })

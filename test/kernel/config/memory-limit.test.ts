@@ -1,5 +1,7 @@
 import t from 'tap'
 import { consensusSettings } from '../../../plugins/raft/consensus-options.js'
+import { raisedDefaults } from '../../../src/kernel/config/memory-limit.js'
+import { PROPERTY_TABLE } from '../../../src/kernel/config/property-table.js'
 import type { PluginSettings } from '../../../src/kernel/index.js'
 import { MIB } from '../../support/admission.js'
 import { checkConfiguration, loadConfiguration } from '../../support/declarations.js'
@@ -24,10 +26,38 @@ t.test('the defaults shrink with the limit, and only as far as they must', async
       (settings as PluginSettings).number('myelin.search.concurrent-max')
     ]
   }
-  t.same(sizes(3072), [400, 48, 256, 8])
+  t.same(sizes(2416), [400, 48, 256, 8])
   t.same(sizes(1536), [225, 27, 144, 5])
   t.same(sizes(512), [50, 6, 32, 1])
   t.equal(load(1536, '--myelin.plugins=-search').settings.number(MEMORY_MAX), 400 * MIB)
+})
+
+t.test('the read cache gets a share of the memory that is left, unless its size is set', async t => {
+  const READ_CACHE = 'myelin.event.read-cache-size'
+  const sizeMb = (
+    memoryMb: number,
+    { limitMb = Number.POSITIVE_INFINITY, heapMb = 4096, argv = [''] } = {}
+  ) => {
+    // A limit that is just large enough leaves the defaults as they are.
+    const { settings } = load(2416, ...argv.filter(Boolean))
+    const available = { limitBytes: limitMb * MIB, machineBytes: memoryMb * MIB, heapBytes: heapMb * MIB }
+    const raised = raisedDefaults(available, PROPERTY_TABLE, settings as PluginSettings)
+    return (raised.get(READ_CACHE) ?? settings.number(READ_CACHE)) / MIB
+  }
+  t.same(
+    [1024, 1536, 4096, 65_536].map(memoryMb => sizeMb(memoryMb)),
+    [48, 104, 512, 1024]
+  )
+  t.equal(sizeMb(65_536, { limitMb: 4096 }), 512, 'a container')
+  t.equal(sizeMb(65_536, { heapMb: 256 }), 64, 'a small heap')
+  t.equal(sizeMb(65_536, { argv: [`--${READ_CACHE}=48MB`] }), 48)
+
+  const { settings, effective } = load(2516)
+  t.equal(settings.number(READ_CACHE), 98 * MIB, 'the plugins need their memory too')
+  t.match(
+    effective().find(({ name }) => name === READ_CACHE),
+    { value: `${98 * MIB}`, source: 'default' }
+  )
 })
 
 t.test('a value that is set stays, the others make room for it, and both are reported', async t => {

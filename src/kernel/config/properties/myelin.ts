@@ -227,10 +227,8 @@ export const MYELIN_PROPERTIES = [
     dataSize(
       '.event.read-cache-size',
       '48MB',
-      'Size of the cache for the events and index entries of recently used entities, shared by all contexts. At most 8GB is used. `0` disables the cache.',
-      {
-        min: 0
-      }
+      'Size of the cache for the events and index entries of recently used entities, shared by all contexts. At most 8GB is used. `0` disables the cache. If this is not set and the machine has memory to spare, the cache grows while entities miss it, to at most an eighth of the memory and about 1GB.',
+      { min: 0 }
     ),
     int(
       '.event.read-workers',

@@ -21,8 +21,10 @@ export interface ReadResources {
 
 export interface ReadResourceOptions {
   readonly clock?: Clock
-  /** Maximum size of the read cache. Default: 64 MiB. */
+  /** Maximum size of the read cache. Default: 48 MiB. */
   readonly cacheBytesMax?: number
+  /** The capacity of the read cache until reads miss it. Default: `cacheBytesMax`. */
+  readonly cacheInitialBytes?: number | undefined
   /** Maximum total size of the in-memory tails of all contexts. Default: unlimited. */
   readonly tailsBytesMax?: number
   /** Maximum number of segment files open for reading. Default: 128. */
@@ -34,7 +36,9 @@ export interface ReadResourceOptions {
 }
 
 export function createReadResources(options: ReadResourceOptions = {}): ReadResources {
-  const cache = new CachePartition(new ReadCache(options.cacheBytesMax, options.clock))
+  const cache = new CachePartition(
+    new ReadCache(options.cacheBytesMax, options.clock, options.cacheInitialBytes)
+  )
   return {
     cache,
     openFiles: new OpenFileCache(options.openFilesMax ?? 128),
