@@ -16,7 +16,9 @@ import type { WorkerOptions } from './worker-server.js'
 
 /** The memory of a busy worker: its isolate, its heap and its cache. The buffers of a read are charged to the client. */
 const WORKER_BYTES = 16 * 1024 * 1024
-const CACHE_BYTES = 2 * 1024 * 1024
+const CACHE_BYTES_MIN = 2 * 1024 * 1024
+/** A worker caches the inner blocks of the tag index, about 4 MB for 10 million events. It may use this fraction of a large read cache's size. */
+const CACHE_FRACTION = 1 / 64
 /** By default, workers may take this fraction of `myelin.admission.memory-max`. */
 const MEMORY_FRACTION = 1 / 4
 /** All workers together use at most about this many threads of the thread pool. */
@@ -38,7 +40,10 @@ export function createReadWorkers(
     settings.optionalNumber('myelin.event.read-workers') ??
     defaultWorkersMax(availableParallelism(), settings.number('myelin.admission.memory-max'))
   const workerData: WorkerOptions = {
-    cacheBytesMax: CACHE_BYTES,
+    cacheBytesMax: Math.max(
+      CACHE_BYTES_MIN,
+      Math.floor(CACHE_FRACTION * settings.number('myelin.event.read-cache-size'))
+    ),
     poolReadsMax: Math.ceil(POOL_READS_MAX / Math.max(1, workersMax))
   }
   const spawn = () =>

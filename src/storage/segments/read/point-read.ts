@@ -38,8 +38,9 @@ export async function readPoints(
   { files, allocate }: Pick<TaskContext, 'files' | 'allocate'>
 ): Promise<Buffer[]> {
   const read = new PointRead(plan, files)
+  const pending = read.start(allocate)
   // Wait for all reads even if one fails, because the files may be closed afterwards.
-  for (const outcome of await Promise.allSettled(read.start(allocate)))
+  for (const outcome of pending.length > 0 ? await Promise.allSettled(pending) : [])
     if (outcome.status === 'rejected') throw outcome.reason
   return truncateToBytes(read.events, plan.bytesMax)
 }
@@ -57,16 +58,23 @@ class PointRead {
     this.#spareBytes = plan.bytesMax
   }
 
-  /** Reads all spans concurrently. */
+  /** Reads all spans concurrently, and returns the reads that have not succeeded at once. */
   start(allocate: TaskContext['allocate']): Promise<void>[] {
     const spans = this.#spans()
     const buffer = allocate(spans.reduce((sum, { start, end }) => sum + end - start, 0))
     let at = 0
-    return spans.map(span => {
+    const pending: Promise<void>[] = []
+    for (const span of spans) {
       const start = at
       at += span.end - span.start
-      return this.#read(span, buffer.subarray(start, at))
-    })
+      try {
+        const reading = this.#read(span, buffer.subarray(start, at))
+        if (reading !== undefined) pending.push(reading)
+      } catch (error) {
+        pending.push(Promise.reject(error))
+      }
+    }
+    return pending
   }
 
   #spans(): Span[] {
@@ -89,25 +97,19 @@ class PointRead {
     return spans
   }
 
-  async #read(span: Span, target: Buffer): Promise<void> {
+  /** Returns a promise only if a read has to wait. */
+  #read(span: Span, target: Buffer | number): void | Promise<void> {
     const file = this.files[span.file]!
-    let bytes = target
-    for (
-      let length: number | undefined = bytes.length;
-      length !== undefined;
-      length = this.#take(span, bytes)
-    ) {
-      if (length > LARGE_READ_BYTES && file.readLarge) bytes = await file.readLarge(length, span.start)
-      else {
-        if (length > bytes.length) bytes = Buffer.allocUnsafe(length)
-        const reading = file.read(bytes, span.start)
-        if (reading !== undefined) await reading
-      }
-    }
+    const length = typeof target === 'number' ? target : target.length
+    if (length > LARGE_READ_BYTES && file.readLarge)
+      return file.readLarge(length, span.start).then(bytes => this.#take(span, bytes))
+    const bytes = typeof target === 'number' ? Buffer.allocUnsafe(length) : target
+    const reading = file.read(bytes, span.start)
+    return reading === undefined ? this.#take(span, bytes) : reading.then(() => this.#take(span, bytes))
   }
 
-  /** Extracts the events of a span. If the last one is longer than guessed, returns the length with which to reread the span. */
-  #take(span: Span, bytes: Buffer): number | undefined {
+  /** Extracts the events of a span. If the last one is longer than guessed, reads the span again. */
+  #take(span: Span, bytes: Buffer): void | Promise<void> {
     const file = this.files[span.file]!
     for (let i = span.from; i < span.to; i++) {
       const position = this.plan.positions[i]!
@@ -115,14 +117,13 @@ class PointRead {
       const end = offset + FRAME_HEADER_BYTES + readU32(bytes, offset)
       if (span.start + end > this.plan.dataEnds[span.file]!) throw noEventError(file, position)
       if (end > bytes.length && i + 1 === span.to) {
-        if (end - bytes.length > this.#spareBytes) return undefined
+        if (end - bytes.length > this.#spareBytes) return
         this.#spareBytes -= end - bytes.length
-        return end
+        return this.#read(span, end)
       }
       if (!verifyFrame(bytes, offset)) throw noEventError(file, position)
       this.events[i] = bytes.subarray(offset + FRAME_HEADER_BYTES, end)
     }
-    return undefined
   }
 }
 

@@ -117,7 +117,7 @@ function prefetch(
 class TableReader implements PostingSource {
   readonly cost = WorkCost.block
   /** A search usually returns to the same leaf, only to find that the posting list ends there. */
-  #last: { readonly number: number; readonly block: SSTableBlock } | undefined
+  #last: { readonly number: number; readonly leaf: SSTableBlock } | undefined
 
   constructor(
     private readonly context: TaskContext,
@@ -126,24 +126,44 @@ class TableReader implements PostingSource {
     private readonly seed: number
   ) {}
 
-  async postings(term: Term, from: number): Promise<PostingList | undefined> {
-    for (let number = ROOT_BLOCK; ;) {
-      const block =
-        this.context.cache.get<SSTableBlock>(cacheKey(this.cacheId, number)) ?? (await this.#load(number))
-      const entry = block.find(term, from)
-      if (entry === block.count) return undefined
-      if (block.height === 0) return block.compare(entry, term) === 0 ? block.postings(entry) : undefined
-      number = block.postings(entry).location(0)
-    }
+  /** Returns a promise only if a read has to wait. */
+  postings(term: Term, from: number): PostingList | undefined | Promise<PostingList | undefined> {
+    const leaf = this.#last?.leaf
+    const entry = leaf?.find(term, from) ?? 0
+    // If the leaf has entries on both sides of the target, the tree would lead to it again.
+    if (leaf !== undefined && entry > 0 && entry < leaf.count) return postingsAt(leaf, entry, term)
+    return this.#descend(this.#block(ROOT_BLOCK), term, from)
   }
 
-  async #load(number: number): Promise<SSTableBlock> {
-    if (number === this.#last?.number) return this.#last.block
+  #descend(
+    block: SSTableBlock | Promise<SSTableBlock>,
+    term: Term,
+    from: number
+  ): PostingList | undefined | Promise<PostingList | undefined> {
+    if (block instanceof Promise) return block.then(read => this.#descend(read, term, from))
+    const entry = block.find(term, from)
+    if (entry === block.count) return undefined
+    if (block.height === 0) return postingsAt(block, entry, term)
+    return this.#descend(this.#block(block.postings(entry).location(0)), term, from)
+  }
+
+  #block(number: number): SSTableBlock | Promise<SSTableBlock> {
+    if (number === this.#last?.number) return this.#last.leaf
+    const cached = this.context.cache.get<SSTableBlock>(cacheKey(this.cacheId, number))
+    if (cached !== undefined) return cached
     const bytes = Buffer.allocUnsafe(BLOCK_BYTES)
-    await this.file.read(bytes, number * BLOCK_BYTES)
+    const reading = this.file.read(bytes, number * BLOCK_BYTES)
+    return reading === undefined ? this.#keep(number, bytes) : reading.then(() => this.#keep(number, bytes))
+  }
+
+  #keep(number: number, bytes: Buffer): SSTableBlock {
     const block = verifyBlock(this.file, this.seed, number, bytes)
     if (block.height > 0) this.context.cache.set(cacheKey(this.cacheId, number), block.detached())
-    this.#last = { number, block }
+    else this.#last = { number, leaf: block }
     return block
   }
+}
+
+function postingsAt(leaf: SSTableBlock, entry: number, term: Term): PostingList | undefined {
+  return leaf.compare(entry, term) === 0 ? leaf.postings(entry) : undefined
 }
