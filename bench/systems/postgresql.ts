@@ -30,6 +30,8 @@ export interface Postgres extends PeerSystem {
   readonly jdbcUrl: string
   /** Does the maintenance that follows a bulk load now, so that it does not run during a measurement. */
   settle(): Promise<void>
+  /** Restarts the server with `shared_buffers` of this size. Call `settle` first, or it has to recover. */
+  resizeBuffers(bytes: number): Promise<void>
 }
 
 /** PostgreSQL with its default settings, which include `fsync` and `synchronous_commit`. A unique index rejects conflicting appends. */
@@ -54,7 +56,13 @@ export const POSTGRESQL: Peer<Postgres> = {
       url: `postgresql://bench@127.0.0.1:${port}/postgres`,
       jdbcUrl: `jdbc:postgresql://127.0.0.1:${port}/postgres?user=bench`,
       connect: async () => new PostgresClient(port),
-      settle: () => execute('VACUUM ANALYZE').then(() => execute('CHECKPOINT'))
+      settle: () => execute('VACUUM ANALYZE').then(() => execute('CHECKPOINT')),
+      async resizeBuffers(bytes: number) {
+        await execute(`ALTER SYSTEM SET shared_buffers = '${Math.round(bytes / 1024)}kB'`)
+        await server.kill()
+        await server.start()
+        await retry('PostgreSQL has restarted', () => execute('SELECT 1'))
+      }
     })
   }
 }
