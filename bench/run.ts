@@ -13,6 +13,7 @@ import { encryption } from './limits/encryption.js'
 import { dcbTransferRatio, importRate } from './limits/import.js'
 import { postgresImport } from './limits/import-postgres.js'
 import { javaClients } from './limits/java-clients.js'
+import { prefetch } from './limits/prefetch.js'
 import { protection } from './limits/protection.js'
 import { receipts } from './limits/receipts.js'
 import { streams } from './limits/streams.js'
@@ -25,6 +26,7 @@ import { SCENARIOS } from './scenarios/index.js'
 const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   ...SCENARIOS,
   'classic-growth': classicGrowth,
+  prefetch,
   conditions,
   streams,
   protection,

@@ -7,6 +7,7 @@ import {
   createKnownProcessors,
   ReceiptLookups
 } from '../../src/cluster/index.js'
+import { aggregateFeature } from '../../src/eventstore/index.js'
 import { Clock, contribute, definePlugin, provide, Settings } from '../../src/kernel/index.js'
 import { MessagingCluster, MessagingToken } from '../../src/messaging/index.js'
 import { NodeService, RpcClient } from '../../src/peers/index.js'
@@ -49,7 +50,9 @@ export default definePlugin({
         servingNodes,
         eventLogs: createEventLogs(cluster.view, router),
         autoBalanced: createBalancingPlan(cluster, router.node),
-        knownProcessors: createKnownProcessors(cluster, router.node)
+        knownProcessors: createKnownProcessors(cluster, router.node),
+        prefetch: (context, routingKey) =>
+          cluster.view.eventStore.peek(context)?.feature(aggregateFeature).prefetcher.commandSent(routingKey)
       })
     )
   ],

@@ -10,6 +10,7 @@ import {
 import type { NodeCalls } from '../peers/index.js'
 import { ClusterActivity } from './activity/cluster-activity.js'
 import { ClientRegistry, type ConnectedClient } from './clients/client-registry.js'
+import type { Prefetch } from './command/command-context-router.js'
 import { CommandRouter } from './command/command-router.js'
 import { contextMovedReason, contextRemovedReason } from './context-close-reason.js'
 import type { RouterOptions } from './handlers/router-state.js'
@@ -69,6 +70,7 @@ export interface MessagingCluster {
   readonly eventLogs: EventLogs
   readonly autoBalanced: AutoBalancedProcessors
   readonly knownProcessors: KnownProcessors
+  readonly prefetch?: Prefetch
 }
 
 export const MessagingCluster = token<MessagingCluster>('messaging/MessagingCluster@1')
@@ -147,7 +149,9 @@ export class Messaging {
       memory,
       scheduler
     }
-    this.commands = new CommandRouter(options.commands, routerDeps)
+    this.commands = new CommandRouter(options.commands, routerDeps, (context, routingKey) =>
+      this.#cluster?.prefetch?.(context, routingKey)
+    )
     this.queries = new QueryRouter(options.queries, routerDeps, new ConsistencyGate(served, () => this.waits))
     this.topology.addDirectory(this.commands)
     this.topology.addDirectory(this.queries)

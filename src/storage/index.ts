@@ -84,7 +84,7 @@ export {
   packEvents,
   storedEventsTask
 } from './segments/read/event-task.js'
-export { REPLAY_EVENTS_MIN } from './segments/read/job-reader.js'
+export { REPLAY_EVENTS_MIN, SHORT_JOB_EVENTS_MAX } from './segments/read/job-reader.js'
 export { GUESS_BYTES, readPoints } from './segments/read/point-read.js'
 export { createReadResources, type ReadResources } from './segments/read/read-resources.js'
 export { decodeTransactionId, readFirstTransactionId } from './segments/recovery/segment-identity.js'

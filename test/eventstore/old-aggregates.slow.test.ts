@@ -121,6 +121,7 @@ class Trial {
     const initialSequence = this.#random.below(confirmed.length + 1)
     const request = { aggregateId, initialSequence, maxSequence: 0 }
     const read: Buffer[] = []
+    this.member.store.feature(aggregateFeature).prefetcher.commandSent(aggregateId)
     for await (const events of this.member.store.feature(aggregateFeature).events(request))
       read.push(...events)
     assert(initialSequence + read.length >= confirmed.length, `events of ${aggregateId} are missing`)

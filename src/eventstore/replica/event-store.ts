@@ -309,6 +309,11 @@ export class EventStore {
     return this.#open.get(name)?.state.segments.nextToken ?? 0
   }
 
+  /** Returns the store of a context if it is open on this node, without checking whether it may serve calls. */
+  peek(name: string): ContextStore | undefined {
+    return this.#open.get(name)?.store
+  }
+
   /** Returns the stores of all contexts that are being served, sorted by name. */
   stores(): ContextStore[] {
     return this.#serving.map(open => open.store).sort((a, b) => (a.name < b.name ? -1 : 1))

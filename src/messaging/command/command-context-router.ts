@@ -31,6 +31,12 @@ import {
   type RemoteCommandCaller
 } from './pending-command.js'
 
+/** Tells the event store that a handler on this node is about to receive a command, and may read the entity that its routing key names. */
+export type Prefetch = (context: string, routingKey: string) => void
+
+/** With more commands in progress, the node has other work while a handler waits, and prefetching would only add to it. */
+const PREFETCH_IN_PROGRESS_MAX = 8
+
 /** Routes the commands of one context, and tracks each command from its arrival until its response. */
 export class CommandContextRouter extends PerContextRouter<CommandHandler, CommandHandlerStream> {
   /** The commands in progress by message id, in arrival order. */
@@ -44,7 +50,8 @@ export class CommandContextRouter extends PerContextRouter<CommandHandler, Comma
 
   constructor(
     name: string,
-    readonly shared: RouterState
+    readonly shared: RouterState,
+    private readonly prefetch?: Prefetch
   ) {
     super(name)
     this.routes = new CommandRoutes(name, shared.clients)
@@ -150,7 +157,7 @@ export class CommandContextRouter extends PerContextRouter<CommandHandler, Comma
   }
 
   protected createStream(out: OutboundStream): CommandHandlerStream {
-    return new CommandHandlerStream(this, out, this.shared.options.waitingMax)
+    return new CommandHandlerStream(this, out, this.shared.options.waitingMax, ({ head }) => this.#sent(head))
   }
 
   protected addRoute(handler: CommandHandler, registration: HandlerRegistration): void {
@@ -166,6 +173,11 @@ export class CommandContextRouter extends PerContextRouter<CommandHandler, Comma
   protected releaseMessages({ queue }: CommandHandlerStream, reason: string, onReleased: () => void): void {
     this.closeQueue(queue, reason)
     onReleased()
+  }
+
+  #sent({ routingKey, messageIdentifier }: ScannedCommand): void {
+    if (this.shared.inProgress <= PREFETCH_IN_PROGRESS_MAX && routingKey !== messageIdentifier)
+      this.prefetch?.(this.name, routingKey)
   }
 
   #receive(head: ScannedCommand, command: Buffer, caller: CommandCaller): PendingCommand {

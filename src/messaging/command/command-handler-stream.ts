@@ -14,14 +14,17 @@ export class CommandHandlerStream extends HandlerStream implements CommandHandle
   constructor(
     protected readonly owner: StreamOwner<CommandHandlerStream>,
     out: OutboundStream,
-    waitingMax: number
+    waitingMax: number,
+    onSent: (pending: PendingCommand) => void
   ) {
     super(out)
     this.queue = new PermitQueue({
       waitingMax,
       send: pending => {
         this.sentSinceResponse++
-        return out.write(wrapMessage(COMMAND_FIELD, pending.deliver()))
+        const isWritable = out.write(wrapMessage(COMMAND_FIELD, pending.deliver()))
+        onSent(pending)
+        return isWritable
       }
     })
   }

@@ -15,9 +15,11 @@ import { type ApiServices, defineFeature, type Propose, throwIfServerError } fro
 import { appendSlicer, NEVER_CANCELLED, passCost } from '../../core/pacing/time-slicer.js'
 import { takeMessages } from '../../core/read/event-batch.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
+import { AggregatePrefetcher } from './aggregate-prefetcher.js'
 import {
   type AggregateEventsRequest,
   firstRemainingSequence,
+  prefetchAggregate,
   readAggregateEvents
 } from './aggregate-reader.js'
 import {
@@ -42,6 +44,7 @@ export interface AggregateDeps {
 
 /** Implements the RPCs of the EventStore service that append and read aggregate events. */
 export class AggregateApi {
+  readonly prefetcher: AggregatePrefetcher
   readonly #sequences: SequenceReserver
 
   constructor(
@@ -50,6 +53,9 @@ export class AggregateApi {
     private readonly deps: AggregateDeps
   ) {
     this.#sequences = new SequenceReserver(store, () => state.current.context.index)
+    this.prefetcher = new AggregatePrefetcher(store.options.clock, id =>
+      state.read(({ context }) => prefetchAggregate(context, id))
+    )
   }
 
   /**
@@ -141,6 +147,8 @@ export class AggregateApi {
     const { aggregateId, maxSequence } = request
     const to = maxSequence === 0 ? Number.MAX_SAFE_INTEGER : maxSequence
     let from = Math.max(0, request.initialSequence)
+    const prefetch = from === 0 && !this.deps.dcb.isActive && this.prefetcher.reading(aggregateId)
+    if (prefetch) await prefetch
     // Read `classicEnd` before the classic events. Otherwise, if the context were converted to DCB during the read, the last classic events
     // would be skipped.
     const { classicEnd } = this.state.current

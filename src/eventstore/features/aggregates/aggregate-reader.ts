@@ -1,4 +1,4 @@
-import { REPLAY_EVENTS_MIN } from '../../../storage/index.js'
+import { REPLAY_EVENTS_MIN, SHORT_JOB_EVENTS_MAX } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
 import type { StateServices } from '../../core/feature.js'
 import type { AggregateRun } from '../../core/index/extent-index.js'
@@ -77,6 +77,18 @@ export async function* readAggregateEvents(
     next = advance(slices, next, batch.count)
     yield batch
   }
+}
+
+/** Loads what a read of a short aggregate and the next append to it will need. It takes at most one short job. */
+export async function prefetchAggregate(
+  { index, segments }: AggregateReadDeps,
+  aggregateId: string
+): Promise<void> {
+  if (index.highestSequence(aggregateId) === undefined) await index.load([aggregateId])
+  const highest = index.highestSequence(aggregateId) ?? -1
+  if (highest < 0 || highest >= SHORT_JOB_EVENTS_MAX) return
+  const slices = (await index.runs(aggregateId, 0)).flatMap(run => sliceOf(run, 0, highest))
+  await segments.cached.prefetch(locate(slices, 0, SHORT_JOB_EVENTS_MAX), BYTES_PER_READ)
 }
 
 function sliceOf(run: AggregateRun, firstSequence: number, lastSequence: number): RunSlice[] {

@@ -66,6 +66,16 @@ export class CachedReader {
     })
   }
 
+  /** Reads leading events into the cache, unless the first is there. That does not count as a use of them. */
+  async prefetch(locations: EventLocations, bytesMax: number): Promise<void> {
+    const { generation, shared } = this.cache
+    const segment = locations.tokens.length > 0 && this.jobs.readableSegment(locations.segmentTokens[0]!)
+    if (!segment || shared.bytesMax === 0 || shared.pages.has(segment.cacheId, locations.positions[0]!))
+      return
+    const output = await this.jobs.points(STORED_EVENTS, locations, bytesMax)
+    if (output !== undefined) this.add(output.bytes, locations, generation, 0)
+  }
+
   /** Caches and returns the events that a job has read (see `packEvents`). `generation` is that of the cache before the job. */
   add(packed: Buffer, locations: Omit<EventLocations, 'tokens'>, generation: number, uses: 0 | 1): Buffer[] {
     const events: Buffer[] = []
