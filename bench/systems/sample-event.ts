@@ -1,7 +1,7 @@
 // The content of the events and commands that all systems receive.
 
 export const EVENT_TYPE = 'com.acme.accounts.MoneyTransferred'
-const TRANSFER = {
+export const TRANSFER = {
   amount: 1250,
   currency: 'EUR',
   from: 'NL91ABNA0417164300',

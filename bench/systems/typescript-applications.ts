@@ -7,7 +7,7 @@ import pg from 'pg'
 import { z } from 'zod'
 import { type ConnectOptions, connect, defineEvent, defineState } from '../../src/client/entry.js'
 import type { Run } from '../measuring/run.js'
-import { EVENT_TYPE, PAYLOAD } from './sample-event.js'
+import { EVENT_TYPE, TRANSFER } from './sample-event.js'
 import { expectCount } from './system.js'
 
 const POOL_SIZE = 32
@@ -23,7 +23,6 @@ const schema = z.object({
   bookedAt: z.string()
 })
 type Transfer = z.infer<typeof schema>
-const SAMPLE = schema.parse(JSON.parse(PAYLOAD))
 
 export interface Application {
   /** Reads an account, which must have exactly this many transfers, and stores another unless the account has changed meanwhile. */
@@ -32,8 +31,8 @@ export interface Application {
 }
 
 function decide(account: string, total: number, transfers: number): Transfer {
-  expectCount('transfers', total / SAMPLE.amount, transfers)
-  return { ...SAMPLE, from: account }
+  expectCount('transfers', total / TRANSFER.amount, transfers)
+  return { ...TRANSFER, from: account }
 }
 
 /** Uses `decide` of `myelin-client`, which also validates each event that it reads or writes. */
