@@ -217,16 +217,19 @@ export class ClassicClient extends MessagingClient implements Client {
 }
 
 function classicEvent(entity: number, sequence: number): Buffer {
-  classicEvents[sequence] ??= new Template(
-    message(
-      field(1, MESSAGE_ID),
-      field(2, ENTITY),
-      sequence === 0 ? '' : integerField(3, sequence),
-      field(4, 'Account'),
-      integerField(5, NOW_MS),
-      payloadField(6, EVENT_TYPE),
-      ...metadataFields(7)
-    )
-  )
+  classicEvents[sequence] ??= new Template(classicEventFields(sequence))
   return classicEvents[sequence].fill(entity)
+}
+
+/** Returns an `Event` of event.proto with the placeholders of a `Template`. */
+export function classicEventFields(sequence: number): Buffer {
+  return message(
+    field(1, MESSAGE_ID),
+    field(2, ENTITY),
+    sequence === 0 ? '' : integerField(3, sequence),
+    field(4, 'Account'),
+    integerField(5, NOW_MS),
+    payloadField(6, EVENT_TYPE),
+    ...metadataFields(7)
+  )
 }
