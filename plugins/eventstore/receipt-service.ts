@@ -3,17 +3,17 @@ import {
   type ContextStore,
   type EventStore,
   type KeyedAppendResult,
-  receiptFeature,
-  validateClassicEvent
+  receiptFeature
 } from '../../src/eventstore/index.js'
 import { gauge, type Measurement, type Reservation } from '../../src/kernel/index.js'
 import { FindReceiptRequest } from '../../src/wire/generated/receipts.js'
 import type { GrpcService, ServerCall } from '../../src/wire/grpc/index.js'
 import {
   encodeInt64Fields,
+  FieldReader,
   GrpcStatus,
-  LastFields,
   markOf,
+  readEmbeddedMessage,
   receiptOwnerOf,
   requestDecoder,
   ServerError,
@@ -26,6 +26,8 @@ import { type EventServiceOptions, replicaMethod } from './methods.js'
 import { type IncomingTransaction, TransactionCall } from './transaction-call.js'
 
 const REQUEST = shallowSchema('myelin.KeyedAppendRequest')
+/** Bounds the fields that the fingerprint visits. The append validates the whole event. */
+const CLASSIC_EVENT = shallowSchema('event.Event')
 /** Protobuf tags of `KeyedAppendRequest`. The first two are those of `AppendEventsRequest`, so a message is valid as either. */
 const Tag = {
   condition: 10,
@@ -75,7 +77,10 @@ export function* receiptMetrics(store: ContextStore): Iterable<Measurement> {
 
 /** The transaction of a Receipts.Append call. Its first event or condition decides which kind of transaction it wraps. */
 class KeyedTransaction implements IncomingTransaction<KeyedAppendResult> {
-  #first: LastFields | undefined
+  #key = ''
+  #expiresAtMs = 0
+  #eventsMayDiffer = false
+  #mark: string | undefined
   #inner: AggregateTransaction | TaggedTransaction | undefined
   /** Of the events as they were sent, because an interceptor may change each attempt differently. */
   #fingerprint = 0
@@ -96,27 +101,22 @@ class KeyedTransaction implements IncomingTransaction<KeyedAppendResult> {
 
   add(message: Buffer): ServerError | undefined {
     validateMessage(message, REQUEST)
-    const fields = new LastFields(message)
-    this.#first ??= fields
     this.#bytes += message.length
-    return (
-      checkMessageLimits(++this.#messages, this.#bytes, this.store.limits) ??
-      this.#addContent(message, fields)
-    )
+    return checkMessageLimits(++this.#messages, this.#bytes, this.store.limits) ?? this.#read(message)
   }
 
-  async commit(memory: Reservation): Promise<KeyedAppendResult> {
-    const [first, inner] = [this.#first, this.#inner]
-    if (first === undefined || inner === undefined) throw invalidAppend('at least one event')
+  commit(memory: Reservation): Promise<KeyedAppendResult> {
+    const inner = this.#inner
+    if (inner === undefined) throw invalidAppend('at least one event')
     const reading = inner instanceof TaggedTransaction ? inner.readAll() : undefined
-    if (reading !== undefined) await reading
+    if (reading !== undefined) return reading.then(() => this.commit(memory))
     const identity = {
       caller: this.call.rights.identity.id,
       owner: receiptOwnerOf(this.call.rights),
-      key: first.text(Tag.key),
-      expiresAtMs: first.int64(Tag.expiresAt),
+      key: this.#key,
+      expiresAtMs: this.#expiresAtMs,
       fingerprint: this.#fingerprint,
-      mark: markOf(first.text(Tag.commandId))
+      mark: this.#mark
     }
     // The log entry is copied once more, to add the claims.
     memory.charge(this.#bytes)
@@ -130,10 +130,25 @@ class KeyedTransaction implements IncomingTransaction<KeyedAppendResult> {
     return withGeneration(receipt, RECEIPT_GENERATION_FIELD, inner.extendedGeneration())
   }
 
-  #addContent(message: Buffer, fields: LastFields): ServerError | undefined {
+  #read(message: Buffer): ServerError | undefined {
+    const reader = new FieldReader(message)
+    const isFirst = this.#messages === 1
+    let isTagged = false
+    let event: Buffer | undefined
+    for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
+      isTagged ||= tag === Tag.condition || tag === Tag.taggedEvent
+      if (tag === Tag.event) event ??= readEmbeddedMessage(message, Tag.event >>> 3)
+      if (isFirst && tag === Tag.key) this.#key = reader.string()
+      else if (isFirst && tag === Tag.expiresAt) this.#expiresAtMs = reader.int64()
+      else if (isFirst && tag === Tag.eventsMayDiffer) this.#eventsMayDiffer = reader.bool()
+      else if (isFirst && tag === Tag.commandId) this.#mark = markOf(reader.string())
+      else reader.skip(tag)
+    }
+    return this.#addContent(message, isTagged, event)
+  }
+
+  #addContent(message: Buffer, isTagged: boolean, event: Buffer | undefined): ServerError | undefined {
     const { store, call, options } = this
-    const isTagged = fields.has(Tag.condition) || fields.has(Tag.taggedEvent)
-    const event = fields.has(Tag.event) ? fields.message(Tag.event) : undefined
     if (!isTagged) this.#otherBytes += MESSAGE_OBJECT_BYTES + message.length - (event?.length ?? 0)
     if (!isTagged && event === undefined) return undefined
     this.#inner ??= isTagged
@@ -142,14 +157,18 @@ class KeyedTransaction implements IncomingTransaction<KeyedAppendResult> {
     if (this.#inner instanceof TaggedTransaction ? event !== undefined : isTagged)
       return invalidAppend('either a condition and tagged events, or classic events')
     if (event === undefined) return this.#inner.add(message)
-    validateClassicEvent(event)
+    if (this.#needsFingerprint) validateMessage(event, CLASSIC_EVENT)
     this.#addToFingerprint(event)
     return this.#inner.add(event)
   }
 
+  /** The fingerprint of a command is in its mark. */
+  get #needsFingerprint(): boolean {
+    return this.#key !== '' && !this.#eventsMayDiffer
+  }
+
   #addToFingerprint(event: Buffer): void {
-    if (this.#first!.int64(Tag.eventsMayDiffer) === 0)
-      this.#fingerprint = addToFingerprint(this.#fingerprint, event)
+    if (this.#needsFingerprint) this.#fingerprint = addToFingerprint(this.#fingerprint, event)
   }
 }
 

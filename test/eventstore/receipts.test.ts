@@ -1,4 +1,5 @@
 import assert from 'node:assert'
+import { createHmac } from 'node:crypto'
 import t, { type Test } from 'tap'
 import { decodeEntryHeader, encodeEntry, entryBody } from '../../src/eventstore/core/entry.js'
 import { bucketForContext, encodeSortable } from '../../src/eventstore/core/state/keys.js'
@@ -98,6 +99,14 @@ t.test('concurrent attempts with one key add only one entry to the log', async t
   t.equal(history.lastIndex, 1)
 })
 
+t.test('an attempt that waits for a failing one is stored', async t => {
+  const { store } = await open(t)
+  const results = await Promise.allSettled(
+    [5, 0, 0].map(sequence => appendWith(store, { key: 'key' }, event('order', sequence)))
+  )
+  t.has(results, [{ reason: { code: 'AXONIQ-2000' } }, { value: first(0) }, { value: repeat(0) }])
+})
+
 t.test('a failed append leaves no receipt, and each caller has its own keys', async t => {
   const { store } = await open(t)
   await t.rejects(appendWith(store, { key: 'key' }, event('order', 5)), { code: 'AXONIQ-2000' })
@@ -150,6 +159,15 @@ t.test('only the attempt that owns a receipt commits again, and a forged mark cl
   t.strictSame(await appendWith(store, { mark: winner }, PLAIN), first(1))
   t.strictSame(await appendWith(store, { mark: winner }, PLAIN), first(2))
   await t.rejects(appendWith(store, { mark: loser }, PLAIN), { code: 'AXONIQ-4005', message: /token 1/ })
+})
+
+t.test('a mark is signed with a standard HMAC, as in release 0.5', async t => {
+  const { receipts, newMark } = await open(t)
+  const mark = Buffer.from(await newMark('commánd'), 'base64url')
+  const hmac = (data: string | Buffer) =>
+    createHmac('sha256', Reflect.get(receipts, 'state').current.secret).update(data).digest()
+  t.same(mark.subarray(0, 16), hmac('key  commánd').subarray(0, 16))
+  t.same(mark.subarray(-8), hmac(mark.subarray(0, -8)).subarray(0, 8))
 })
 
 t.test('an attempt that takes longer than the window is still protected', async t => {

@@ -23,13 +23,14 @@ export interface ClaimedEntry {
 }
 
 export function encodeClaimedEntry({ claims, countMax, inner }: ClaimedEntry): Buffer {
-  const { contextId, storedAtMs } = decodeEntryHeader(inner)
   const hasOwners = claims.some(({ owner }) => owner !== 0)
   const entry = Buffer.allocUnsafe(claimOffset(claims.length, hasOwners) + inner.length)
-  writeEntryHeader({ kind: ReceiptEntry.claimed, contextId, storedAtMs }, entry)
+  const { contextId, storedAtMs } = decodeEntryHeader(inner)
+  writeEntryHeader({ kind: ReceiptEntry.claimed, contextId, storedAtMs, epoch: 0 }, entry)
   entry.writeUInt32BE(countMax, ENTRY_HEADER_BYTES)
   entry[CLAIMS_OFFSET - 1] = claims.length | (hasOwners ? HAS_OWNERS : 0)
-  for (const [i, claim] of claims.entries()) {
+  for (let i = 0; i < claims.length; i++) {
+    const claim = claims[i]!
     const offset = claimOffset(i, hasOwners)
     writeClaim(claim, entry, offset)
     entry[offset + CLAIM_BYTES] = TABLES.indexOf(claim.table)

@@ -14,7 +14,7 @@ import {
 } from '../../core/feature.js'
 import { encodeSortable } from '../../core/state/keys.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
-import { type Claim, KEY_BYTES } from './claim.js'
+import { type Claim, hashOfKey, KEY_BYTES } from './claim.js'
 import { issueMark, verifyMark } from './marks.js'
 import { encodeClaimedEntry, ReceiptEntry } from './receipt-entries.js'
 import {
@@ -59,8 +59,11 @@ type Write<Result> = (propose: Propose) => Promise<Result>
 
 /** Makes appends and commands idempotent (ADR 61). */
 export class ReceiptApi {
-  /** The latest attempt of each key. The next one waits for it, so that retries during a slow commit do not fill the log with copies. */
-  readonly #running = new InFlightMap<string, Promise<unknown>>()
+  /**
+   * The hashes of the keys that have an attempt running, each with the attempts that wait for it. Otherwise, retries during a slow commit
+   * would fill the log with copies.
+   */
+  readonly #running = new InFlightMap<number, (() => void)[]>()
 
   constructor(
     private readonly store: ApiServices,
@@ -89,25 +92,39 @@ export class ReceiptApi {
    * the key was used for other events, with AXONIQ-2011 if no receipt can be kept, and like `appendFor` if there is a mark.
    */
   async append(identity: AppendIdentity, write: Write<unknown>): Promise<KeyedAppendResult> {
-    const { key, mark, expiresAtMs } = identity
-    if (key !== '' && this.store.featureVersion < RECEIPT_FEATURE_VERSION) {
-      // A client does without its automatic key, and should not have to wait for that.
-      if (expiresAtMs !== 0)
-        throw new ServerError(
-          'AXONIQ-2011',
-          'This attempt stored nothing, because the context keeps no receipts yet'
-        )
-      await this.store.requireFeatureVersion(RECEIPT_FEATURE_VERSION, 'Idempotency keys')
-    }
-    const claims = key === '' && mark !== undefined ? [] : [this.#claimOfKey(identity)]
-    if (mark !== undefined) claims.push(...(await this.#claimsOfMark(mark)))
+    const { store, state } = this
+    if (identity.key !== '' && store.featureVersion < RECEIPT_FEATURE_VERSION)
+      await this.#requireReceipts(identity)
+    // A new leader may not have applied the secret yet.
+    if (identity.mark !== undefined && state.current.secret === '') await store.caughtUp()
+    const { windowMs, countMax } = this.limits
+    const claims = this.#claimsOf(identity, windowMs)
     let stored: AppendResult = { firstToken: 0, count: 0 }
+    const propose: Propose = async inner => {
+      const { proposed } = state.current
+      const body = { claims, countMax, inner }
+      const entry = claims.length === 0 ? inner : encodeClaimedEntry(body)
+      proposed.set(entry, body)
+      try {
+        const result = await store.propose(entry)
+        throwIfServerError(result)
+        stored = result as AppendResult
+        return result
+      } finally {
+        proposed.delete(entry)
+      }
+    }
+    const turn = this.#enter(claims)
+    if (turn !== undefined) await turn
     try {
-      await this.#write(claims, write, result => (stored = result as AppendResult))
+      const outcome = state.current.checkClaims(claims, store.options.clock.now(), countMax)
+      throwIfServerError(outcome instanceof Promise ? await outcome : outcome)
+      await write(propose)
       return { firstToken: stored.firstToken, count: stored.count, isRepeat: false }
     } catch (error) {
-      if (!(error instanceof RepeatedAppend) || error.receipt.attempt !== 0) throw error
-      return { firstToken: error.receipt.firstToken, count: error.receipt.count, isRepeat: true }
+      return await this.#repeatOf(claims, error)
+    } finally {
+      this.#leave(claims)
     }
   }
 
@@ -116,7 +133,12 @@ export class ReceiptApi {
    * would make the handler publish and cache events that do not exist.
    */
   async appendFor<Result>(mark: string | undefined, write: Write<Result>): Promise<Result> {
-    return this.#write(mark === undefined ? [] : await this.#claimsOfMark(mark), write)
+    if (mark === undefined) return write(entry => this.store.propose(entry))
+    let result: Result
+    await this.append({ caller: '', key: '', expiresAtMs: 0, fingerprint: 0, mark }, async propose => {
+      result = await write(propose)
+    })
+    return result!
   }
 
   /** Returns the transaction that is stored under an explicit key, after a read barrier (Receipts.Find). */
@@ -153,7 +175,28 @@ export class ReceiptApi {
     return Promise.all(statuses)
   }
 
-  #claimOfKey({ caller, owner = 0, key, expiresAtMs, fingerprint }: AppendIdentity): Claim {
+  #requireReceipts({ expiresAtMs }: AppendIdentity): Promise<void> {
+    // A client does without its automatic key, and should not have to wait for that.
+    if (expiresAtMs !== 0)
+      throw new ServerError(
+        'AXONIQ-2011',
+        'This attempt stored nothing, because the context keeps no receipts yet'
+      )
+    return this.store.requireFeatureVersion(RECEIPT_FEATURE_VERSION, 'Idempotency keys')
+  }
+
+  #claimsOf(identity: AppendIdentity, windowMs: number): Claim[] {
+    const { key, mark } = identity
+    const claims = key === '' && mark !== undefined ? [] : [this.#claimOfKey(identity, windowMs)]
+    const claim = mark === undefined ? undefined : this.#claimOfMark(mark, windowMs)
+    if (claim !== undefined) claims.push(claim)
+    return claims
+  }
+
+  #claimOfKey(
+    { caller, owner = 0, key, expiresAtMs, fingerprint }: AppendIdentity,
+    windowMs = this.limits.windowMs
+  ): Claim {
     if (key === '' || key.length > KEY_CHARACTERS_MAX)
       throw new ServerError(
         'AXONIQ-2010',
@@ -162,10 +205,11 @@ export class ReceiptApi {
     const digest = hash('sha256', `${caller.length} ${caller}${key}`, 'binary')
     return {
       key: digest.slice(0, KEY_BYTES),
+      keyHash: hashOfKey(digest),
       // A plain checksum would give away a short field that is encrypted or erased. The half of the digest that is not stored masks it.
       fingerprint: fingerprint && crc32(digest.slice(KEY_BYTES), fingerprint),
       attempt: 0,
-      expiresAtMs: expiresAtMs || this.state.current.clock.expiryOf(this.limits.windowMs),
+      expiresAtMs: expiresAtMs || this.state.current.clock.expiryOf(windowMs),
       table: expiresAtMs === 0 ? 'explicit' : 'automatic',
       owner: this.#hasShares ? owner : 0
     }
@@ -176,67 +220,43 @@ export class ReceiptApi {
   }
 
   /** A mark that is not this context's, or has expired, claims nothing. Imported and copied events have such marks. */
-  async #claimsOfMark(mark: string): Promise<Claim[]> {
-    // A new leader may not have applied the secret yet.
-    if (this.state.current.secret === '') await this.store.caughtUp()
+  #claimOfMark(mark: string, windowMs: number): Claim | undefined {
     const { secret, clock } = this.state.current
     const claim = verifyMark(secret, mark)
-    if (claim === undefined || claim.expiresAtMs <= clock.nowMs) return []
+    if (claim === undefined || claim.expiresAtMs <= clock.nowMs) return undefined
     // The window starts with the append, not with the delivery.
-    return [
-      {
-        ...claim,
-        expiresAtMs: clock.expiryOf(this.limits.windowMs),
-        owner: this.#hasShares ? claim.owner : 0
-      }
-    ]
+    return { ...claim, expiresAtMs: clock.expiryOf(windowMs), owner: this.#hasShares ? claim.owner : 0 }
   }
 
-  async #write<Result>(
-    claims: readonly Claim[],
-    write: Write<Result>,
-    onApplied?: (result: unknown) => void
-  ): Promise<Result> {
-    const { countMax } = this.limits
-    const propose: Propose = async inner => {
-      const { proposed } = this.state.current
-      const body = { claims, countMax, inner }
-      const entry = claims.length === 0 ? inner : encodeClaimedEntry(body)
-      proposed.set(entry, body)
-      try {
-        const result = await this.store.propose(entry)
-        throwIfServerError(result)
-        onApplied?.(result)
-        return result
-      } finally {
-        proposed.delete(entry)
-      }
-    }
-    const key = claims.at(-1)?.key
-    if (key === undefined) return write(propose)
-    const start = () => this.#attempt(claims, () => write(propose))
-    const attempt = this.#running.get(key)?.then(start, start) ?? start()
-    this.#running.set(key, attempt)
-    try {
-      return await attempt
-    } finally {
-      if (this.#running.get(key) === attempt) this.#running.delete(key)
-    }
+  /** Returns a promise if an earlier attempt has to `#leave` first. */
+  #enter(claims: readonly Claim[]): Promise<void> | undefined {
+    const keyHash = claims.at(-1)?.keyHash
+    if (keyHash === undefined) return undefined
+    const waiting = this.#running.get(keyHash)
+    if (waiting !== undefined) return new Promise(resolve => waiting.push(resolve))
+    this.#running.set(keyHash, [])
+    return undefined
   }
 
-  async #attempt<Result>(claims: readonly Claim[], write: () => Promise<Result>): Promise<Result> {
-    try {
-      throwIfServerError(
-        await this.state.current.checkClaims(claims, this.store.options.clock.now(), this.limits.countMax)
-      )
-      return await write()
-    } catch (error) {
-      if (error instanceof RepeatedAppend || !isRefusal(error)) throw error
+  #leave(claims: readonly Claim[]): void {
+    const keyHash = claims.at(-1)?.keyHash
+    if (keyHash === undefined) return
+    const next = this.#running.get(keyHash)!.shift()
+    if (next === undefined) this.#running.delete(keyHash)
+    else next()
+  }
+
+  /** Returns the first result of an append that has failed because it is a repeat. Otherwise, rejects with the reason for its failure. */
+  async #repeatOf(claims: readonly Claim[], error: unknown): Promise<KeyedAppendResult> {
+    let cause = error
+    if (claims.length > 0 && !(error instanceof RepeatedAppend) && isRefusal(error)) {
       // The cause may be an earlier attempt which this node, as a new leader, had not applied when it looked for the receipt.
       await this.store.caughtUp()
       const refusal = await this.#refusalOf(claims)
-      throw refusal instanceof RepeatedAppend ? refusal : error
+      if (refusal instanceof RepeatedAppend) cause = refusal
     }
+    if (!(cause instanceof RepeatedAppend) || cause.receipt.attempt !== 0) throw cause
+    return { firstToken: cause.receipt.firstToken, count: cause.receipt.count, isRepeat: true }
   }
 
   async #refusalOf(claims: readonly Claim[]): Promise<ServerError | undefined> {

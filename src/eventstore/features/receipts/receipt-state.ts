@@ -14,6 +14,7 @@ import { cutTable, ReceiptTable, type SavedTable } from './receipt-table.js'
 export const ReceiptKeyKind = { explicit: 0x6a, automatic: 0x6b } as const
 
 const AUTOMATIC_LIFETIME_MS_MAX = 3_600_000
+const NO_RECEIPTS: readonly Receipt[] = []
 
 export interface SavedReceipts {
   readonly explicit: SavedTable
@@ -78,13 +79,12 @@ export class ReceiptState implements FeatureState<SavedReceipts | undefined> {
     if (outer.kind !== ReceiptEntry.claimed) return undefined
     const body = this.proposed.get(data) ?? decodeClaimedEntry(data)
     // A context that adopts a preserved log writes its id only into the outer header.
-    const header = { ...decodeEntryHeader(body.inner), contextId: outer.contextId }
-    const prepareInner = (outcome: ClaimOutcome) => {
-      this.#prepared = { body, header, outcome }
-      return outcome instanceof Error ? undefined : this.context.prepare(body.inner, header)
-    }
+    const { kind, storedAtMs, epoch } = decodeEntryHeader(body.inner)
+    const header = { kind, contextId: outer.contextId, storedAtMs, epoch: epoch! }
     const outcome = this.checkClaims(body.claims, outer.storedAtMs, body.countMax)
-    return outcome instanceof Promise ? outcome.then(prepareInner) : prepareInner(outcome)
+    return outcome instanceof Promise
+      ? outcome.then(checked => this.#prepareInner(body, header, checked))
+      : this.#prepareInner(body, header, outcome)
   }
 
   apply({ kind, storedAtMs }: EntryHeader, entry: CommittedEntry): unknown {
@@ -104,20 +104,37 @@ export class ReceiptState implements FeatureState<SavedReceipts | undefined> {
 
   /** Checks a transaction's claims against the receipts. The leader calls this in advance, but only the call for its log entry is authoritative. */
   checkClaims(claims: readonly Claim[], wallMs: number, countMax: number): MaybePromise<ClaimOutcome> {
-    const decide = (receipts: readonly (Receipt | undefined)[]): ClaimOutcome => {
-      const granted: Claim[] = []
-      for (const [i, claim] of claims.entries()) {
-        const receipt = receipts[i]
-        const isNew =
-          receipt === undefined || (claim.table === 'explicit' && receipt.expiresAtMs <= this.clock.nowMs)
-        const refusal = isNew ? this.#refuseNew(claim, wallMs, countMax) : refuseRepeat(claim, receipt)
-        if (refusal !== undefined) return refusal
-        if (isNew) granted.push(claim)
-      }
-      return granted
+    for (const { table, keyHash } of claims)
+      if (this[table].mayHave(keyHash))
+        return Promise.all(claims.map(claim => this[claim.table].find(claim))).then(receipts =>
+          this.#decide(claims, receipts, wallMs, countMax)
+        )
+    return this.#decide(claims, NO_RECEIPTS, wallMs, countMax)
+  }
+
+  /** `receipts` has the newest receipt of each claim's key. */
+  #decide(
+    claims: readonly Claim[],
+    receipts: readonly (Receipt | undefined)[],
+    wallMs: number,
+    countMax: number
+  ): ClaimOutcome {
+    let granted = claims
+    for (let i = 0; i < claims.length; i++) {
+      const claim = claims[i]!
+      const receipt = receipts.at(i)
+      const isNew =
+        receipt === undefined || (claim.table === 'explicit' && receipt.expiresAtMs <= this.clock.nowMs)
+      const refusal = isNew ? this.#refuseNew(claim, wallMs, countMax) : refuseRepeat(claim, receipt)
+      if (refusal !== undefined) return refusal
+      if (!isNew) granted = granted.filter(other => other !== claim)
     }
-    const lookups = claims.map(({ table, key }) => this[table].find(key))
-    return lookups.some(Boolean) ? Promise.all(lookups).then(decide) : decide([])
+    return granted
+  }
+
+  #prepareInner(body: ClaimedEntry, header: EntryHeader, outcome: ClaimOutcome): Promise<void> | undefined {
+    this.#prepared = { body, header, outcome }
+    return outcome instanceof Error ? undefined : this.context.prepare(body.inner, header)
   }
 
   #applyClaimed({ index, term }: CommittedEntry): unknown {

@@ -25,8 +25,8 @@ export interface SavedTable {
 
 /** What stays in memory of a page. */
 interface Page {
-  /** The shard of each receipt in the `PageIndex`. */
-  readonly shards: Uint16Array
+  /** The hash of each receipt's key, to remove it from the `PageIndex`. */
+  readonly hashes: Uint32Array
   /** The number of receipts of each owner. Absent in a page without owners. */
   owners?: Map<number, number>
   lastExpiresAtMs: number
@@ -85,10 +85,14 @@ export class ReceiptTable {
     }
   }
 
-  /** Returns the newest receipt of a key, which may have expired. Nearly always returns at once if there is none. */
-  find(key: string): Promise<Receipt | undefined> | undefined {
-    const pages = this.#index.pagesOf(key)
-    return pages.length === 0 ? undefined : this.#read(Buffer.from(key, 'latin1'), pages)
+  /** Nearly always false if no key with this hash has a receipt. */
+  mayHave(keyHash: number): boolean {
+    return this.#index.pagesOf(keyHash) !== undefined
+  }
+
+  /** Returns the newest receipt of a claim's key, which may have expired. */
+  find({ key, keyHash }: Claim): Promise<Receipt | undefined> {
+    return this.#read(Buffer.from(key, 'latin1'), this.#index.pagesOf(keyHash) ?? [])
   }
 
   add(claim: Claim, { firstToken, count }: AppendResult, countMax: number): void {
@@ -117,8 +121,8 @@ export class ReceiptTable {
 
   dropExpired(nowMs: number): void {
     for (const number of this.expiredPages(nowMs)) {
-      const { shards, owners = [], count, lastExpiresAtMs } = this.#pages.get(number)!
-      for (const shard of shards.subarray(0, count)) this.#index.remove(shard, number)
+      const { hashes, owners = [], count, lastExpiresAtMs } = this.#pages.get(number)!
+      for (const hash of hashes.subarray(0, count)) this.#index.remove(hash, number)
       this.#pages.delete(number)
       this.count -= count
       for (const [owner, owned] of owners) addCount(this.#countsByOwner, owner, -owned)
@@ -146,13 +150,14 @@ export class ReceiptTable {
     }
   }
 
-  #addToIndex(number: number, { key, expiresAtMs, owner }: Claim): Page {
+  #addToIndex(number: number, { keyHash, expiresAtMs, owner }: Claim): Page {
     let page = this.#pages.get(number)
     if (page === undefined) {
-      page = { shards: new Uint16Array(PAGE_RECEIPTS_MAX), lastExpiresAtMs: 0, count: 0 }
+      page = { hashes: new Uint32Array(PAGE_RECEIPTS_MAX), lastExpiresAtMs: 0, count: 0 }
       this.#pages.set(number, page)
     }
-    page.shards[page.count++] = this.#index.add(key, number)
+    this.#index.add(keyHash, number)
+    page.hashes[page.count++] = keyHash
     page.lastExpiresAtMs = Math.max(page.lastExpiresAtMs, expiresAtMs)
     this.count++
     if (owner !== 0) {
