@@ -14,6 +14,7 @@ import { dcbTransferRatio, importRate } from './limits/import.js'
 import { postgresImport } from './limits/import-postgres.js'
 import { javaClients } from './limits/java-clients.js'
 import { prefetch } from './limits/prefetch.js'
+import { projections } from './limits/projections.js'
 import { protection } from './limits/protection.js'
 import { receipts } from './limits/receipts.js'
 import { streams } from './limits/streams.js'
@@ -29,6 +30,7 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   prefetch,
   conditions,
   streams,
+  projections,
   protection,
   encryption,
   receipts,

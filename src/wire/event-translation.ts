@@ -7,6 +7,7 @@ import { ENTRY_TAGS, MapEntries } from './scan/map-entries.js'
 import { VALUE_TAGS } from './scan/meta-data-scan.js'
 import { wrapMessage } from './scan/splice.js'
 import { OMITTED_ENTRIES_KEY, TypedValueReader } from './scan/typed-values.js'
+import { isText } from './scan/validation.js'
 
 /** Protobuf tags of `Event` (event.proto), `SerializedObject` (common.proto), and `Event` and `TaggedEvent` (dcb.proto). */
 export const ClassicTag = {
@@ -94,22 +95,21 @@ export function toClassicEvent(
   aggregate = deriveAggregateKey(tagged)
 ): Buffer {
   const event = readEmbeddedMessage(tagged, TaggedTag.event >>> 3) ?? EMPTY
-  const fields = new LastFields(event)
-  const name = fields.bytes(DcbTag.name)
-  const version = fields.bytes(DcbTag.version)
-  const data = fields.bytes(DcbTag.payload)
   const aggregateBytes = aggregate === undefined ? 0 : aggregate.id.length + aggregate.type.length
   const writer = new FieldWriter(event.length + aggregateBytes + ADDED_BYTES)
-  writer.field(ClassicTag.id, fields.bytes(DcbTag.id))
+  const fields = new LastFields(event)
+  fields.copy(DcbTag.id, writer, ClassicTag.id)
   if (aggregate !== undefined) writeAggregateFields(aggregate, sequenceNumber, writer)
   writer.head(ClassicTag.timestamp, fields.int64(DcbTag.timestamp))
   writer.head(
     ClassicTag.payload,
-    fieldBytes(name.length) + fieldBytes(version.length) + fieldBytes(data.length)
+    fieldBytes(fields.length(DcbTag.name)) +
+      fieldBytes(fields.length(DcbTag.version)) +
+      fieldBytes(fields.length(DcbTag.payload))
   )
-  writer.field(PayloadTag.type, name)
-  writer.field(PayloadTag.revision, version)
-  writer.field(PayloadTag.data, data)
+  fields.copy(DcbTag.name, writer, PayloadTag.type)
+  fields.copy(DcbTag.version, writer, PayloadTag.revision)
+  fields.copy(DcbTag.payload, writer, PayloadTag.data)
   if (fields.has(DcbTag.metaData)) writeMetaDataAsValues(event, writer)
   return writer.finish()
 }
@@ -172,18 +172,47 @@ export function isValidAggregateType(key: Buffer): boolean {
 /** Returns the aggregates that the tags of a `TaggedEvent` or an `AddTagsRequest` can identify. Tags with invalid UTF-8 identify none. */
 export function taggedAggregateKeys(tagged: Buffer): AggregateKey[] {
   const keys: AggregateKey[] = []
-  for (const tags = new MapEntries(tagged, TaggedTag.tag); tags.next();) {
-    const type = tagged.subarray(tags.keyStart, tags.keyEnd)
-    const id = tagged.subarray(tags.valueStart, tags.valueEnd)
-    if (isValidAggregateType(type) && isUtf8(id)) keys.push({ type, id })
-  }
+  for (const tags = new MapEntries(tagged, TaggedTag.tag); tags.next();)
+    if (canIdentifyAggregate(tagged, tags)) keys.push(aggregateKeyAt(tagged, tags))
   return keys
 }
 
-/** Derives the aggregate of a `TaggedEvent` from its first tag in byte order, ignoring invalid UTF-8. Undefined if no tag qualifies. */
+/**
+ * Derives the aggregate of a `TaggedEvent` from its first tag in byte order, ignoring invalid UTF-8. Undefined if no tag qualifies. A replay
+ * calls this for every event, so the other tags are only compared in place.
+ */
 export function deriveAggregateKey(tagged: Buffer): AggregateKey | undefined {
   let first: AggregateKey | undefined
-  for (const key of taggedAggregateKeys(tagged))
-    if (first === undefined || (key.type.compare(first.type) || key.id.compare(first.id)) < 0) first = key
+  for (const tags = new MapEntries(tagged, TaggedTag.tag); tags.next();) {
+    const order =
+      first === undefined
+        ? -1
+        : compareRange(tagged, tags.keyStart, tags.keyEnd, first.type) ||
+          compareRange(tagged, tags.valueStart, tags.valueEnd, first.id)
+    if (order < 0 && canIdentifyAggregate(tagged, tags)) first = aggregateKeyAt(tagged, tags)
+  }
   return first
+}
+
+/** Returns whether the current tag has a key, and is valid UTF-8. */
+export function canIdentifyAggregate(
+  tagged: Buffer,
+  { keyStart, keyEnd, valueStart, valueEnd }: MapEntries
+): boolean {
+  return keyEnd > keyStart && isText(tagged, keyStart, keyEnd) && isText(tagged, valueStart, valueEnd)
+}
+
+function aggregateKeyAt(
+  tagged: Buffer,
+  { keyStart, keyEnd, valueStart, valueEnd }: MapEntries
+): AggregateKey {
+  return { type: tagged.subarray(keyStart, keyEnd), id: tagged.subarray(valueStart, valueEnd) }
+}
+
+/** Like `Buffer.compare` for `bytes[start, end)`, without a native call if the first bytes differ. */
+function compareRange(bytes: Buffer, start: number, end: number, other: Buffer): number {
+  return (
+    (start < end && other.length > 0 && bytes[start]! - other[0]!) ||
+    bytes.compare(other, 0, other.length, start, end)
+  )
 }

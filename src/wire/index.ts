@@ -35,6 +35,7 @@ export { type EventContent, readEventContent, readPayload, readTagText } from '.
 export {
   type AggregateKey,
   ClassicTag,
+  canIdentifyAggregate,
   DcbTag,
   encodeAggregateFields,
   encodeKeyValuePair,
@@ -112,6 +113,7 @@ export {
 } from './scan/field-reader.js'
 export { copyRange, FieldWriter } from './scan/field-writer.js'
 export { LastFields } from './scan/last-fields.js'
+export { MapEntries } from './scan/map-entries.js'
 export { MessageOutline } from './scan/message-outline.js'
 export { type MetaDataText, VALUE_TAGS } from './scan/meta-data-scan.js'
 export {

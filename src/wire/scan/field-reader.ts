@@ -107,9 +107,12 @@ export class FieldReader {
     return text
   }
 
-  /** Like `string`, for a value that many messages repeat, such as a command name. Comparing it is cheaper than decoding it again. */
-  recurringString(): string {
-    const { buffer, position } = this
+  /**
+   * Like `string`, for a value that many messages repeat, such as a command name. Comparing it is cheaper than decoding it again. Unless
+   * `isStrict`, invalid UTF-8 is replaced.
+   */
+  recurringString(isStrict = true): string {
+    const { buffer } = this
     const start = this.bytes()
     const length = this.position - start
     if (length === 0) return ''
@@ -120,10 +123,13 @@ export class FieldReader {
     if (recent.length === length)
       while (same < length && recent.charCodeAt(same) === buffer[start + same]) same++
     if (same === length) return recent
-    this.position = position
-    const text = this.string()
-    // Only an ASCII string has one character for each byte.
-    if (text.length === length && length <= RECENT_STRING_LENGTH_MAX) RECENT_STRINGS[slot] = text
+    const text = buffer.toString('utf8', start, this.position)
+    // Invalid UTF-8 decodes to U+FFFD.
+    const isReplaced = text.includes('\ufffd')
+    if (isReplaced && isStrict) this.#checkUtf8(start)
+    // Otherwise, only an ASCII string has one character for each byte.
+    if (!isReplaced && text.length === length && length <= RECENT_STRING_LENGTH_MAX)
+      RECENT_STRINGS[slot] = text
     return text
   }
 

@@ -1,7 +1,10 @@
 import { FieldReader, readEmbeddedMessage } from './field-reader.js'
+import type { FieldWriter } from './field-writer.js'
 
 /** Covers field numbers 1 to 7 with every wire type. */
 const TAGS = 64
+/** Copying this is faster than filling a new array. */
+const NO_OFFSETS = Array.from({ length: TAGS }, () => 0)
 const EMPTY: Buffer = Buffer.alloc(0)
 
 /**
@@ -10,7 +13,7 @@ const EMPTY: Buffer = Buffer.alloc(0)
  */
 export class LastFields {
   /** The offset of each tag's last value, or 0. The offset is negated if the tag occurs more than once. */
-  readonly #offsets = new Array<number>(TAGS).fill(0)
+  readonly #offsets = NO_OFFSETS.slice()
   readonly #reader: FieldReader
 
   constructor(message: Buffer) {
@@ -29,6 +32,20 @@ export class LastFields {
 
   bytes(tag: number): Buffer {
     return this.#at(tag)?.view() ?? EMPTY
+  }
+
+  /** Like `bytes(tag).length`, without a buffer object. */
+  length(tag: number): number {
+    const reader = this.#at(tag)
+    const start = reader?.bytes()
+    return reader === undefined ? 0 : reader.position - start!
+  }
+
+  /** Writes `bytes(tag)` as the field `asTag`, without a buffer object. */
+  copy(tag: number, writer: FieldWriter, asTag: number): void {
+    const reader = this.#at(tag)
+    if (reader === undefined) writer.head(asTag, 0)
+    else writer.field(asTag, reader.buffer, reader.bytes(), reader.position)
   }
 
   /** Returns a string field. Invalid UTF-8 is replaced, not rejected. */

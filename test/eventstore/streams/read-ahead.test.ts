@@ -1,5 +1,9 @@
 import t from 'tap'
-import { FeedReader } from '../../../src/eventstore/features/streams/feed-reader.js'
+import {
+  BATCH_BYTES_MAX,
+  FeedReader,
+  HOLD_MS_MAX
+} from '../../../src/eventstore/features/streams/feed-reader.js'
 import type { Lease } from '../../../src/eventstore/features/streams/lease.js'
 import { AdmissionControl } from '../../../src/kernel/index.js'
 import { transform } from '../transformations/transformation-fixture.js'
@@ -22,7 +26,7 @@ async function setUp() {
     await runPendingWork()
     return token
   }
-  return { store, memory, call, lease, reader, readTwo }
+  return { fixture, store, memory, call, lease, reader, readTwo }
 }
 
 t.test(
@@ -37,14 +41,44 @@ t.test(
   }
 )
 
-t.test('reading ahead needs permits and memory', async t => {
-  const { memory, call, lease, readTwo } = await setUp()
+t.test('the rest of a batch is not used after a transformation', async t => {
+  const { store, lease, reader } = await setUp()
+  const [, second] = (await reader.read(0, lease)).events
+  t.equal((await reader.read(1, lease)).events[0], second, 'it is not read again otherwise')
+  await transform(store, new Map([[2, undefined]]))
+  t.match((await reader.read(2, lease)).events[0]!.toString(), 'empty')
+})
+
+t.test('a replay holds three batches at most', async t => {
+  const { memory, lease, reader } = await setUp()
+  for (const token of [2500, 2000, 1500, 1000, 500, 0]) await reader.read(token, lease)
+  await runPendingWork()
+  t.equal(memory.used, 3 * BATCH_BYTES_MAX)
+})
+
+t.test('a client that trickles permits holds batches only for a moment, and misses no event', async t => {
+  const { fixture, store, memory, call } = await setUp()
+  const client = connectTo(store, 's', { memory: call, permits: 10 })
+  await fixture.pass(HOLD_MS_MAX - 1)
+  t.ok(memory.used >= BATCH_BYTES_MAX)
+  client.request(0, 10)
+  await fixture.pass(1)
+  t.ok(memory.used < 2 ** 16, 'only the cached hashes are charged')
+  for (const _ of range(0, EVENTS / 100)) {
+    for (const segment of client.segments) client.request(segment, 100)
+    await runPendingWork(10)
+  }
+  await runPendingWork()
+  t.same(client.tokens, range(0, EVENTS))
+})
+
+t.test('holding a batch needs memory', async t => {
+  const { memory, call, reader, readTwo } = await setUp()
   await readTwo()
   t.ok(memory.used > 0)
-  lease.permits = 1
-  await readTwo()
+  reader.release()
+  await runPendingWork()
   t.equal(memory.used, 0)
-  lease.permits = EVENTS
   call.charge(2 ** 27)
   await readTwo()
   call.close()
@@ -69,3 +103,11 @@ t.test(
     t.same(client.tokens, range(0, EVENTS))
   }
 )
+
+t.test('a held batch supplies no event that retention has deleted', async t => {
+  const { store, lease, reader } = await setUp()
+  await reader.read(0, lease)
+  store.state.sealSegment()
+  store.state.deleteEventsBefore(EVENTS)
+  t.same(await reader.read(1, lease), { firstToken: EVENTS, events: [] })
+})

@@ -1,8 +1,11 @@
 import {
   type AggregateKey,
+  ClassicTag,
+  DcbTag,
   type Envelope,
   encodeAggregateFields,
   FieldReader,
+  PayloadTag,
   READ,
   readAggregateKey,
   readEmbeddedMessage,
@@ -28,6 +31,11 @@ const POSITIONED = 1
 const EVENT_FIELD = 1
 const EVENT_TAG = 10
 const TIMESTAMP_TAG = 16
+/** The tags of the message that holds an event's type, and of the type in it. */
+const TYPE_TAGS = {
+  tagged: { outer: EVENT_TAG, inner: DcbTag.name },
+  classic: { outer: ClassicTag.payload, inner: PayloadTag.type }
+}
 const NOTHING = Buffer.alloc(0)
 
 /** Returns whether the stored event in `[start, end)` has tags instead of an aggregate. */
@@ -89,6 +97,17 @@ export function scanDcbStoredEvent(bytes: Buffer, start: number, end: number): S
     while (event.find(TIMESTAMP_TAG)) timestampMs = event.int64()
   }
   return { aggregateIdentifier: '', sequenceNumber: 0, isDomainEvent: false, timestampMs }
+}
+
+/** Returns the payload type or the name of the stored event in `[start, end)`, whatever its form. Invalid UTF-8 is replaced. */
+export function readStoredType(bytes: Buffer, start = 0, end = bytes.length): string {
+  const { outer, inner } = isTagged(bytes, start, end) ? TYPE_TAGS.tagged : TYPE_TAGS.classic
+  const fields = new FieldReader(bytes, isClassic(bytes, start, end) ? start : start + 1, end)
+  let type = ''
+  // Repeated messages are merged, and the last value wins.
+  while (fields.find(outer))
+    for (const message = fields.message(); message.find(inner);) type = message.recurringString(false)
+  return type
 }
 
 /** Returns a copy of a stored event of any form with a new timestamp. Used when a scheduled event is published. */

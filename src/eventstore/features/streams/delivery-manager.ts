@@ -25,7 +25,13 @@ export class DeliveryManager implements StreamDeliveryDeps {
   constructor(
     readonly store: Pick<
       ApiServices,
-      'name' | 'options' | 'streamsEnded' | 'lastToken' | 'contentGeneration' | 'featureVersion'
+      | 'name'
+      | 'options'
+      | 'streamsEnded'
+      | 'firstToken'
+      | 'lastToken'
+      | 'contentGeneration'
+      | 'featureVersion'
     >,
     readonly state: LiveState<StreamState>,
     readonly options: StreamOptions,

@@ -17,7 +17,7 @@ import { classifyRedelivery, type RetryOutcome, type StreamRecord } from './stre
 import type { StreamState } from './stream-state.js'
 
 export interface EventFeedDeps {
-  readonly store: Pick<ApiServices, 'name' | 'options' | 'lastToken' | 'contentGeneration'>
+  readonly store: Pick<ApiServices, 'name' | 'options' | 'firstToken' | 'lastToken' | 'contentGeneration'>
   readonly state: LiveState<StreamState>
   readonly options: StreamOptions
   readonly tagChanges: TagChangeLog
@@ -59,8 +59,12 @@ export class EventFeed {
   ) {
     const { store, options } = deps
     this.#ordersNotices = NOTICE_TYPES.some(type => record.definition.filter.includes(type))
-    this.#reader = new FeedReader(deps)
     this.#partitioner = new EventPartitioner(record.definition, options.selector)
+    const { policy, parameters, filter } = record.definition
+    this.#reader = new FeedReader(
+      deps,
+      this.#partitioner.needsEvaluator ? undefined : { policy, parameters, filter }
+    )
     const segments = record.positions.length
     if (segments > 1 && this.#partitioner.usesTags)
       this.#retagged = new RetaggedEvents(deps.tagChanges, segments)
@@ -84,7 +88,7 @@ export class EventFeed {
 
   stop(): void {
     this.#stopped.abort()
-    this.#reader.pause()
+    this.#reader.release()
     this.#partitioner.close()
     this.deps.store.options.tail.forget(this.wake)
   }
@@ -97,11 +101,18 @@ export class EventFeed {
     return this.deps.tagChanges.hasChangesFrom(0) ? this.#retagged : undefined
   }
 
+  /** Whether a segment will continue as soon as its client has handled some events, and no client lacks memory or has stopped reading. */
+  get #awaitsOnlyPermits(): boolean {
+    const leases = [...this.delivery.leases.values()]
+    return leases.some(({ permits }) => permits === 0) && !leases.some(({ consumer }) => consumer.isBlocked)
+  }
+
   #round(): void {
     if (this.#isStopped) return
     const lease = this.#choose()
     if (lease === undefined) {
-      this.#reader.pause()
+      if (this.#awaitsOnlyPermits) this.#reader.releaseSoon()
+      else this.#reader.release()
       this.#isRunning = false
       this.deps.store.options.tail.wait(this.wake)
     } else void this.#serve(lease)
@@ -167,7 +178,7 @@ export class EventFeed {
     const { contentGeneration } = this.deps.store
     const { retry } = lease
     const fromToken = retry?.token ?? lease.nextToken
-    const { run, hashes } = await this.#read(fromToken, lease)
+    const { run, hashes } = await this.#read(fromToken, lease, retry !== undefined)
     // A parked event can be ahead of its segment, after a resize or a seek.
     if (retry === undefined && run.firstToken > lease.nextToken) this.#skipDeleted(lease, run.firstToken)
     // A segment that is replaying yields to live streams.
@@ -180,14 +191,18 @@ export class EventFeed {
     }, isReplay)
   }
 
-  #read(fromToken: number, lease: Lease): ReturnType<EventPartitioner['hashEvents']> {
+  #read(fromToken: number, lease: Lease, isParked = false): ReturnType<EventPartitioner['hashEvents']> {
     const { caller, memory } = lease.consumer
-    return this.#partitioner.hashEvents(
-      fromToken,
-      // A stream that waits for an evaluator should hold no events.
-      () => this.#reader.read(fromToken, this.#partitioner.needsEvaluator ? undefined : lease),
-      { context: this.deps.store.name, caller, memory, signal: this.#stopped.signal }
-    )
+    // A stream that waits for an evaluator should hold no events.
+    const holder = this.#partitioner.needsEvaluator || isParked ? undefined : lease
+    // A parked event is needed even if the filter excludes it by now.
+    const reader = isParked ? new FeedReader(this.deps) : this.#reader
+    return this.#partitioner.hashEvents(fromToken, () => reader.read(fromToken, holder), {
+      context: this.deps.store.name,
+      caller,
+      memory,
+      signal: this.#stopped.signal
+    })
   }
 
   /** Looks for retagged events up to the end of a lease's next batch. */
@@ -220,8 +235,9 @@ export class EventFeed {
       lease.permits--
       const { attempts } = lease.retry!
       const link = this.#linkOf(lease, hash, false)
-      const suffix = encodeSuffix({ isRetry: true, attempts, link })
-      const signal = { event: asClassicEvent(event, token), segment, token, isReplay: false, suffix }
+      // Protobuf merges concatenated messages.
+      const suffix = encodeMessage(StreamSignal, { segment: 0, type: undefined, isRetry: true, attempts })
+      const signal = { event: asClassicEvent(event, token), segment, token, isReplay: false, link, suffix }
       lease.consumer.send(encodeEventSignals([signal]))
       tail.scheduler.sent(event.length)
     }
@@ -278,6 +294,7 @@ export class EventFeed {
     const count = Math.max(0, Math.min(hashes.length, this.#retaggingLimit('clearBefore') - firstToken))
     const batches = new Map<LeaseHolder, EventSignal[]>()
     let sentBytes = 0
+    let receiving = receivers.filter(Boolean).length
     const offer = (segment: number, i: number): void => {
       const lease = receivers[segment]
       const token = firstToken + i
@@ -306,20 +323,20 @@ export class EventFeed {
       ) {
         lease.nextToken = token
         receivers[segment] = undefined
+        receiving--
         return
       }
       const event = asClassicEvent(events[i]!, token)
       const isSkipped = isQueued || discarded.has(token) || queue.get(token)?.isRetrying === false
       const link = this.#linkOf(lease, keyHash, isSkipped)
-      const suffix = link && encodeSuffix({ link })
       lease.recordSent(token, event)
       const signals = batches.get(lease.consumer) ?? []
       if (signals.length === 0) batches.set(lease.consumer, signals)
-      signals.push({ event, segment, token, isReplay: treatment === 'replay', suffix })
+      signals.push({ event, segment, token, isReplay: treatment === 'replay', link })
       sentBytes += events[i]!.length
     }
     try {
-      for (let i = 0; i < count; i++) {
+      for (let i = 0; i < count && receiving > 0; i++) {
         const hash = hashes[i]!
         if (hash === ALL_SEGMENTS) for (const segment of receivers.keys()) offer(segment, i)
         else if (hash !== NO_SEGMENT) offer(hash % receivers.length, i)
@@ -335,11 +352,6 @@ export class EventFeed {
     // A retry may have been waiting for this batch.
     if (queue.size > 0) this.delivery.reconcile()
   }
-}
-
-/** Protobuf merges concatenated messages, so appending the result to an encoded signal sets these fields. */
-function encodeSuffix(fields: Pick<StreamSignal, 'isRetry' | 'attempts' | 'link'>): Buffer {
-  return encodeMessage(StreamSignal, { segment: 0, type: undefined, ...fields })
 }
 
 function isNotice(event: Buffer): boolean {

@@ -2,14 +2,18 @@ import { crc32 } from 'node:zlib'
 import { type Reservation, unlimitedReservation } from '../../../kernel/index.js'
 import type { EventRun } from '../../../storage/index.js'
 import {
-  type AggregateKey,
+  canIdentifyAggregate,
   FieldReader,
-  readAggregateKey,
-  readPayloadType,
-  taggedAggregateKeys,
+  MapEntries,
+  TaggedTag,
   typedMapLookup
 } from '../../../wire/index.js'
-import { asClassicEvent, isTagged, withoutFormatByte } from '../../core/append/stored-event.js'
+import {
+  asClassicEvent,
+  isTagged,
+  readStoredType,
+  withoutFormatByte
+} from '../../core/append/stored-event.js'
 import { invalidRequestError, quoteTruncated } from './stream-errors.js'
 import type {
   EventSelector,
@@ -32,6 +36,12 @@ export const ALL_SEGMENTS = -2
 
 const CACHED_RUNS_MAX = 64
 const CACHED_BYTES_MAX = 36 * 1024
+
+/** Consecutive events of a stream. */
+export interface FeedRun extends EventRun {
+  /** Set if the `partitionTask` has read them. Each event is then an `Event` of event.proto, or empty if the filter excludes it. */
+  readonly hashes?: readonly number[] | undefined
+}
 
 type Requester = Omit<SelectionRequest, 'selection'>
 
@@ -76,10 +86,11 @@ export class EventPartitioner {
 
   /** Returns the hash that an event would have with the tags of a `TaggedEvent`. `hash` is the one that it has. */
   rehash(stored: Buffer, token: number, hash: number, tags: Buffer): number {
-    const { hashOfTags } = this.#policy
+    const { hashOfTags, paths } = this.#policy
     // A key from the payload takes precedence over the tags.
-    if (hashOfTags === undefined || hash !== this.#hashOf(stored, token, true)) return hash
-    return hashOfTags(taggedAggregateKeys(tags))
+    if (hashOfTags === undefined || (paths.length > 0 && hash !== this.#hashOf(stored, token, true)))
+      return hash
+    return hashOfTags(tags)
   }
 
   /** Rejects with AXONIQ-2511 if the filter or a path cannot be parsed. */
@@ -93,12 +104,12 @@ export class EventPartitioner {
    */
   async hashEvents(
     fromToken: number,
-    read: () => Promise<EventRun>,
+    read: () => Promise<FeedRun>,
     requester: Requester
   ): Promise<{ run: EventRun; hashes: readonly number[] }> {
     if (this.#selector === undefined || this.#cached(fromToken, 1) !== undefined) {
       const run = await read()
-      const hashes = this.#cached(run.firstToken, run.events.length)
+      const hashes = run.hashes ?? this.#cached(run.firstToken, run.events.length)
       if (hashes !== undefined) return { run, hashes }
       if (this.#selector === undefined)
         return this.#hashRun({ run, results: run.events.map(() => true) }, requester)
@@ -145,10 +156,19 @@ export class EventPartitioner {
       this.onUndecided?.(token)
       if (this.#policy.paths.length > 0) return ALL_SEGMENTS
     }
-    const event = asClassicEvent(stored, token)
-    if (this.#types?.has(readPayloadType(event).toString()) === false) return NO_SEGMENT
-    return this.#policy.hashOf(event, token, stored)
+    if (!isListed(this.#types, stored)) return NO_SEGMENT
+    return this.#policy.hashOf(asClassicEvent(stored, token), token, stored)
   }
+}
+
+/** Returns whether the stored event in `[start, end)` has one of the types, or there is no such list. */
+export function isListed(
+  types: ReadonlySet<string> | undefined,
+  bytes: Buffer,
+  start = 0,
+  end = bytes.length
+): boolean {
+  return types === undefined || types.has(readStoredType(bytes, start, end))
 }
 
 /** Returns the hash of one event's sequence key, or undefined if the event is gone or has no key. `read` returns the events from there on. */
@@ -182,16 +202,17 @@ export interface SequencingPolicy {
   readonly paths: readonly PayloadPath[]
   /** The fallback hash function. It is used if none of the `paths` finds a value in the event. */
   readonly hashOf: HashFunction
-  /** Set if `hashOf` depends only on the event's tags. */
-  readonly hashOfTags?: (tags: readonly (AggregateKey | undefined)[]) => number
+  /** Set if `hashOf` depends only on the event's tags. It takes a `TaggedEvent`. */
+  readonly hashOfTags?: (tagged: Buffer) => number
 }
 
 export const BY_PROPERTY = 'PropertySequencingPolicy'
 export const BY_TAG = 'TagSequencingPolicy'
 export const BY_AGGREGATE = 'SequentialPerAggregatePolicy'
-/** Fields of `Event` in event.proto. The first two constants are protobuf tags, and the third is a field number. */
+/** Fields of `Event` in event.proto. The first three constants are protobuf tags, and the last is a field number. */
 export const IDENTIFIER_TAG = 10
 const AGGREGATE_TAG = 18
+const AGGREGATE_TYPE_TAG = 34
 const META_DATA_FIELD = 7
 
 type PolicyFactory = (parameters: readonly string[]) => Omit<SequencingPolicy, 'paths'>
@@ -206,7 +227,7 @@ const POLICIES = new Map<string, PolicyFactory>([
 ])
 
 /** Creates the named policy, by default SequentialPerAggregatePolicy. Throws AXONIQ-2311 for an unknown name or invalid parameters. */
-function createSequencingPolicy(name: string, parameters: readonly string[]): SequencingPolicy {
+export function createSequencingPolicy(name: string, parameters: readonly string[]): SequencingPolicy {
   if (name === BY_PROPERTY) return byProperty(parameters)
   return { paths: [], ...policyNamed(name)(parameters) }
 }
@@ -265,18 +286,36 @@ function byTag(keys: readonly string[]): ReturnType<PolicyFactory> {
   if (keys.length === 0 || keys.includes(''))
     throw invalidRequestError(`${BY_TAG} requires at least one tag key as a parameter, and none may be empty`)
   const ranks = new Map([...new Set(keys)].map((key, rank) => [key, rank]))
-  const hashOfTags = (tags: readonly (AggregateKey | undefined)[]) => {
+  const lengths = new Set(keys.map(key => Buffer.byteLength(key)))
+  const hashOfTags = (tagged: Buffer) => {
     let best: { rank: number; value: Buffer } | undefined
-    for (const tag of tags) {
-      const rank = tag && ranks.get(tag.type.toString())
-      if (rank !== undefined && (best === undefined || (rank - best.rank || tag!.id.compare(best.value)) < 0))
-        best = { rank, value: tag!.id }
+    for (const tags = new MapEntries(tagged, TaggedTag.tag); tags.next();) {
+      const { keyStart, keyEnd } = tags
+      const rank = lengths.has(keyEnd - keyStart)
+        ? ranks.get(tagged.toString('utf8', keyStart, keyEnd))
+        : undefined
+      if (rank === undefined || !canIdentifyAggregate(tagged, tags)) continue
+      const value = tagged.subarray(tags.valueStart, tags.valueEnd)
+      if (best === undefined || (rank - best.rank || value.compare(best.value)) < 0) best = { rank, value }
     }
     return best === undefined ? 0 : crc32(best.value)
   }
   const hashOf: HashFunction = (event, _, stored) =>
-    hashOfTags(isTagged(stored) ? taggedAggregateKeys(withoutFormatByte(stored)) : [readAggregateKey(event)])
+    isTagged(stored) ? hashOfTags(withoutFormatByte(stored)) : hashOfAggregate(event, ranks)
   return { hashOf, hashOfTags }
+}
+
+/** Returns the hash of an event's aggregate id if the aggregate has one of these types, and otherwise 0. */
+function hashOfAggregate(event: Buffer, types: ReadonlyMap<string, unknown>): number {
+  const reader = new FieldReader(event)
+  let type = ''
+  let id: Buffer | undefined
+  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
+    if (tag === AGGREGATE_TYPE_TAG) type = reader.recurringString(false)
+    else if (tag === AGGREGATE_TAG) id = reader.view()
+    else reader.skip(tag)
+  }
+  return id !== undefined && types.has(type) ? crc32(id) : 0
 }
 
 function byAggregate(event: Buffer, token: number): number {
