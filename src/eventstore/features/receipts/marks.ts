@@ -3,8 +3,7 @@
 // HMAC (RFC 2104) under the context's secret, so a reader can guess nothing from it. The claim's owner is in the low bits of its expiry,
 // which needs no precision, because nodes of release 0.5 recognize a mark by its length.
 
-import assert from 'node:assert'
-import { hash, timingSafeEqual } from 'node:crypto'
+import { createHmac, timingSafeEqual } from 'node:crypto'
 import {
   type CommandLookup,
   MARK_SEPARATOR,
@@ -17,7 +16,6 @@ import { CLAIM_BYTES, type Claim, hashOfKey, KEY_BYTES, readClaim, writeClaim } 
 
 const SIGNED_BYTES = CLAIM_BYTES + 5
 const MARK_BYTES = SIGNED_BYTES + 8
-const SHA256_BLOCK_BYTES = 64
 const SEPARATOR = Buffer.from(MARK_SEPARATOR)
 
 /** Creates the claim of a new attempt, and its mark. `nonce` must be unique. */
@@ -75,18 +73,6 @@ function signatureOf(secret: string, mark: Buffer): Buffer {
   return hmac(secret, mark.subarray(0, SIGNED_BYTES)).subarray(0, MARK_BYTES - SIGNED_BYTES)
 }
 
-/** HMAC-SHA-256 (RFC 2104 §2). `createHmac` takes twice as long, because it sets up a native object each time. */
 function hmac(secret: string, data: string | Buffer): Buffer {
-  const inner = hashWithKey(secret, 0x36, typeof data === 'string' ? Buffer.from(data) : data)
-  return hashWithKey(secret, 0x5c, inner)
-}
-
-/** The secret is ASCII. */
-function hashWithKey(secret: string, pad: number, data: Buffer): Buffer {
-  assert(secret.length <= SHA256_BLOCK_BYTES)
-  const input = Buffer.allocUnsafe(SHA256_BLOCK_BYTES + data.length)
-  for (let i = 0; i < SHA256_BLOCK_BYTES; i++) input[i] = i < secret.length ? secret.charCodeAt(i) ^ pad : pad
-  input.set(data, SHA256_BLOCK_BYTES)
-  // A digest that is returned as a buffer gets memory of its own, which costs more than the hashing.
-  return Buffer.from(hash('sha256', input, 'binary'), 'latin1')
+  return createHmac('sha256', secret).update(data).digest()
 }
