@@ -9,7 +9,7 @@ import { conditions } from './limits/conditions.js'
 import { contexts, contextsStartup } from './limits/contexts.js'
 import { decisions } from './limits/decisions.js'
 import { disaster } from './limits/disaster.js'
-import { encryption } from './limits/encryption.js'
+import { encryption, encryptionWithManySubjects } from './limits/encryption.js'
 import { dcbTransferRatio, importRate } from './limits/import.js'
 import { postgresImport } from './limits/import-postgres.js'
 import { javaClients } from './limits/java-clients.js'
@@ -33,6 +33,7 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   projections,
   protection,
   encryption,
+  'many-subjects': encryptionWithManySubjects,
   receipts,
   scrub,
   backup,

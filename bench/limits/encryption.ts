@@ -1,34 +1,28 @@
-import { randomBytes } from 'node:crypto'
-import { mkdirSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { LAST_RELEASE, releaseServer } from '../../test/upgrade/last-release.js'
 import { ratioOf } from '../measuring/rounds.js'
 import type { Run } from '../measuring/run.js'
-import { withMyelin } from '../systems/myelin.js'
-import { EVENT_TYPE } from '../systems/sample-event.js'
-import { compareSides, fill, replayOf, WORKLOADS } from '../workloads.js'
+import { Myelin, withMyelin } from '../systems/myelin.js'
+import { ENCRYPTION_PROPERTIES, encrypt, SUBJECT } from '../systems/myelin-encryption.js'
+import { withSystems } from '../systems/system.js'
+import {
+  compareSides,
+  compareSystems,
+  EVENTS_PER_ENTITY,
+  fill,
+  replayOf,
+  STORED_EVENTS,
+  WORKLOADS
+} from '../workloads.js'
 
 const CONTEXTS = ['plain', 'encrypted']
 const EVENTS = 10_000
 const REPLAY_RATIO_MIN = 0.35
-const FIELDS = `fields=${EVENT_TYPE}:$.from:$.to,${EVENT_TYPE}:$.from:$.description`
+const RELEASE_RATIO_MIN = 1.5
 
 /** Measures what the plugin `encryption` costs. Every event has two encrypted fields, and all belong to one subject. */
 export function encryption(run: Run): Promise<void> {
-  return withMyelin({ contexts: CONTEXTS, properties: { 'myelin.plugins': '+encryption' } }, async system => {
-    const secrets = join(system.server().directory, 'secrets')
-    mkdirSync(secrets)
-    writeFileSync(join(secrets, 'master'), randomBytes(32).toString('base64'))
-    await system.run(
-      'configure-plugin',
-      '-p',
-      'encryption',
-      '-c',
-      'encrypted',
-      '-prop',
-      'key=secret:master',
-      FIELDS
-    )
-    await system.run('activate-plugin', '-p', 'encryption', '-c', 'encrypted')
+  return withMyelin({ contexts: CONTEXTS, properties: ENCRYPTION_PROPERTIES }, async system => {
+    await encrypt(system, 'encrypted', SUBJECT.one)
     for (const context of CONTEXTS) await fill(system, EVENTS, { context })
     const replay = { ...WORKLOADS.replay, ...replayOf(EVENTS) }
     for (const workload of [WORKLOADS['source-32'], replay, WORKLOADS['append-1'], WORKLOADS['append-64']]) {
@@ -37,5 +31,24 @@ export function encryption(run: Run): Promise<void> {
       if (workload === replay)
         run.atLeast('rate ratio of a replay', ratioOf(encrypted!, plain!, 'perSecond'), REPLAY_RATIO_MIN)
     }
+  })
+}
+
+/**
+ * Compares a replay of encrypted events with the last release. Each entity is a subject, and its ten events are as far apart as possible,
+ * so no subject occurs twice in a batch.
+ */
+export function encryptionWithManySubjects(run: Run): Promise<void> {
+  const events = run.overrides.events ?? STORED_EVENTS
+  const starts = [{ name: LAST_RELEASE, checkout: releaseServer(LAST_RELEASE) }, {}].map(
+    version => () => Myelin.start({ ...version, contexts: ['default'], properties: ENCRYPTION_PROPERTIES })
+  )
+  return withSystems(starts, async systems => {
+    for (const system of systems) await encrypt(system, 'default', SUBJECT.perEntity)
+    await Promise.all(systems.map(system => fill(system, events)))
+    const title = `replay with ${(events / EVENTS_PER_ENTITY).toLocaleString('en')} subjects, per event`
+    const replay = { ...WORKLOADS.replay, ...replayOf(events), title }
+    const [release, now] = await compareSystems(run, systems, replay, { rounds: 3, warmUpSeconds: 0 })
+    run.atLeast('rate ratio to the last release', ratioOf(now!, release!, 'perSecond'), RELEASE_RATIO_MIN)
   })
 }

@@ -13,7 +13,7 @@ export type Benchmark = (run: Run) => Promise<void>
 export interface Overrides extends Partial<Schedule> {
   /** The size of the store, for benchmarks that need a large one. */
   readonly events?: number
-  /** The rows to measure in a comparison with peers, or the kinds of context or append, separated by commas. The default is all of them. */
+  /** The rows to measure, if the benchmark names them, separated by commas. The default is all of them. */
   readonly rows?: string | undefined
 }
 
