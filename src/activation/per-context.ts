@@ -98,6 +98,11 @@ export interface PluginState {
    * `linearizable`, it reflects every write that was acknowledged before the call, at the cost of a round trip to a quorum.
    */
   get(keys: readonly string[], options?: { readonly linearizable?: boolean }): Promise<(string | undefined)[]>
+  /**
+   * Lets a plugin cache values. Those that `get` returns afterwards stay as current as `get` itself until the signal is aborted, which any
+   * `put` does. An absent key may appear without that. Returns the same signal until then, or undefined if this node has no replica.
+   */
+  watch(): Promise<AbortSignal | undefined>
   /** Returns the next 100 entries after the key `after`, or the first ones, ordered by their keys' bytes. It is linearizable. */
   list(after?: string): Promise<Map<string, string>>
   /**

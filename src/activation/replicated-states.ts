@@ -84,6 +84,12 @@ export class ReplicatedStates implements PluginStates, NodeService {
           : this.#calls.callLeader(GET, request))
         return values.map(value => value ?? undefined)
       },
+      watch: async () => {
+        const { eventStore } = this.cluster.view
+        return eventStore.has(context)
+          ? eventStore.get(context).feature(pluginFeature).watch(plugin)
+          : undefined
+      },
       list: async after => new Map(await this.#calls.callLeader(LIST, { context, plugin, after })),
       putIfAbsent: async (entries, options) => {
         const keys = [...entries.keys()]

@@ -4,6 +4,7 @@ import t from 'tap'
 import { CLUSTER_MUTANTS } from '../simulation/cluster/mutants/mutants.js'
 import { applyPatch } from '../simulation/cluster/mutants/patch-hook.js'
 import { repository } from '../support/repository.js'
+import { KEY_CACHE_MUTANTS } from './key-cache-mutants.js'
 import { MUTATIONS } from './mutations/index.js'
 import { readCore, Sandbox } from './sandbox.js'
 
@@ -23,4 +24,12 @@ t.test('every mutant of the cluster simulator matches the compiled code exactly 
         patched.set(patch.file, applyPatch(patched.get(patch.file) ?? read(patch.file), patch))
     }, name)
   }
+})
+
+t.test('every mutant of the key cache matches the compiled code exactly once', async t => {
+  for (const patch of KEY_CACHE_MUTANTS)
+    t.doesNotThrow(
+      () => applyPatch(readFileSync(join(repository, 'dist', `${patch.file}.js`), 'utf8'), patch),
+      patch.find
+    )
 })

@@ -1,5 +1,13 @@
-import type { Hooks, InterceptedEvent, RequestScope, Scheduler } from '../../../src/plugin-api.js'
 import {
+  type Clock,
+  type Hooks,
+  type InterceptedEvent,
+  type RequestScope,
+  type Scheduler,
+  yieldToEventLoop
+} from '../../../src/plugin-api.js'
+import {
+  type EncryptedField,
   encryptFields,
   findEncryptedFields,
   MARKER_KEY,
@@ -9,7 +17,8 @@ import {
 } from './ciphertext.js'
 import { type Field, findFields } from './fields.js'
 import { PayloadError } from './json-tree.js'
-import { type ForEach, type KeyStore, SHREDDED } from './key-store.js'
+import { SHREDDED } from './key-cache.js'
+import type { ForEach, KeyStore } from './key-store.js'
 import type { Replacements } from './replacements.js'
 import type { Rule } from './rules.js'
 
@@ -19,11 +28,14 @@ export interface HookOptions {
   readonly keyStore: KeyStore
   readonly ignoresLostKeys: boolean
   readonly scheduler: Scheduler
+  readonly clock: Pick<Clock, 'defer' | 'monotonicMs'>
 }
 
 const NULL = Buffer.from('null')
 /** Bounds the memory of one transaction, and the keys that it can create. */
 const TRANSACTION_FIELDS_MAX = 50_000
+/** An append needs several iterations of the event loop, and waits for one slice of a replay in each. */
+const SLICE_MS = 0.25
 
 /** Returns the hooks that encrypt and decrypt. They are synchronous for a batch that needs no key. */
 export function encryptionHooks(options: HookOptions): Hooks {
@@ -32,15 +44,14 @@ export function encryptionHooks(options: HookOptions): Hooks {
       // Otherwise a client could have a copied ciphertext decrypted, or store an event that nobody can read.
       events.find(isMarked)?.refuse(`The metadata key ${MARKER_KEY} is reserved for the plugin encryption`)
       // Applications copy metadata from one message to the next, so this key is dropped instead of refused.
-      const flagged = dropFlags(events)
+      const flagged = events.filter(dropFlag)
       const selected = events.filter(({ payload }) => options.rules.has(payload.type))
       return selected.length > 0 && encrypt(selected, flagged, options, scope)
     },
     read(events, scope) {
-      // Clients could store the key while the plugin was not active.
-      dropFlags(events)
-      const marked = events.filter(isMarked)
-      return marked.length > 0 && decrypt(marked, options, inTurns(options.scheduler, scope))
+      // Clients could store the flag while the plugin was not active.
+      const needsWork = (event: InterceptedEvent) => isMarked(event) || event.metaData.has(SHREDDED_KEY)
+      return events.some(needsWork) && decrypt(events, options, inSlices(options, scope))
     }
   }
 }
@@ -89,13 +100,17 @@ async function encrypt(
   })
 }
 
-async function decrypt(events: InterceptedEvent[], options: HookOptions, forEach: ForEach) {
-  const found = events.map(event => {
-    const marker = event.metaData.get(MARKER_KEY) ?? ''
-    return { event, marker, fields: findEncryptedFields(event.payload.data, marker) }
-  })
+async function decrypt(events: readonly InterceptedEvent[], options: HookOptions, forEach: ForEach) {
+  const found: { event: InterceptedEvent; marker: string; fields: EncryptedField[] }[] = []
   const ids = new Set<string>()
-  for (const { fields } of found) for (const { keyId } of fields) ids.add(keyId)
+  await forEach(events, event => {
+    dropFlag(event)
+    if (!isMarked(event)) return
+    const marker = event.metaData.get(MARKER_KEY) ?? ''
+    const fields = findEncryptedFields(event.payload.data, marker)
+    found.push({ event, marker, fields })
+    for (const { keyId } of fields) ids.add(keyId)
+  })
   const keys = await options.keyStore.find(ids, forEach)
   await forEach(found, ({ event, marker, fields }) => {
     let replacements: (Buffer | undefined)[] | undefined
@@ -119,11 +134,11 @@ async function decrypt(events: InterceptedEvent[], options: HookOptions, forEach
   })
 }
 
-/** Removes `SHREDDED_KEY`, and returns the events that had it. */
-function dropFlags(events: readonly InterceptedEvent[]): InterceptedEvent[] {
-  const flagged = events.filter(({ metaData }) => metaData.has(SHREDDED_KEY))
-  for (const event of flagged) event.setMetaData(SHREDDED_KEY, undefined)
-  return flagged
+/** Removes `SHREDDED_KEY`, and returns whether the event had it. */
+function dropFlag(event: InterceptedEvent): boolean {
+  const isFlagged = event.metaData.has(SHREDDED_KEY)
+  if (isFlagged) event.setMetaData(SHREDDED_KEY, undefined)
+  return isFlagged
 }
 
 function isMarked({ metaData }: InterceptedEvent): boolean {
@@ -153,4 +168,25 @@ function inTurns(scheduler: Scheduler, { context, rights, signal }: RequestScope
       signal.throwIfAborted()
       visit(item)
     })
+}
+
+/**
+ * Like `inTurns`, but also lets the event loop run after each short slice, because a replay would use up the scheduler's budget in every
+ * iteration. On a busy node the slices grow with the wait, so that a batch does not miss its deadline.
+ */
+function inSlices({ scheduler, clock }: HookOptions, { context, rights, signal }: RequestScope): ForEach {
+  let endMs = clock.monotonicMs() + SLICE_MS
+  return async (items, visit) => {
+    for (const item of items) {
+      const nowMs = clock.monotonicMs()
+      if (nowMs >= endMs || scheduler.isSpent) {
+        if (nowMs >= endMs) await yieldToEventLoop(clock)
+        if (scheduler.isSpent) await scheduler.nextTurn({ context, caller: rights.identity.id })
+        const resumedMs = clock.monotonicMs()
+        endMs = resumedMs + Math.max(SLICE_MS, (resumedMs - nowMs) / 2)
+      }
+      signal.throwIfAborted()
+      visit(item)
+    }
+  }
 }

@@ -14,6 +14,7 @@ import {
   withTimeout
 } from '../../../src/plugin-api.js'
 import { encryptionHooks } from './hooks.js'
+import { type CachedKeys, KeyCache } from './key-cache.js'
 import { KeyStore } from './key-store.js'
 import { Replacements } from './replacements.js'
 import { advanceRotation } from './rotation.js'
@@ -24,6 +25,8 @@ import { shredRoute } from './shred-route.js'
 const SECRET_LENGTH_MIN = 32
 const HEADER_TIMEOUT_MS = 1000
 const ROTATION_POLL_MS = 1000
+
+const keyCache = new KeyCache()
 
 /** Encrypts the personal data in events and snapshots with one key per data subject, so that destroying the key erases the data. */
 export default definePlugin({
@@ -84,15 +87,17 @@ export default definePlugin({
         losses.push('fields whose key is lost will read as null, and applications will act on that')
       return losses.join('; and ') || undefined
     },
-    async intercept({ config, context, state, scheduler, clock }) {
+    async intercept({ config, context, state, scheduler, clock }, signal) {
       if (config.string('key')!.length < SECRET_LENGTH_MIN)
         throw new Error(
           `the master secret has fewer than ${SECRET_LENGTH_MIN} characters. Create one with "openssl rand -base64 32"`
         )
-      const keyStore = openKeyStore(config, state, context)
+      const keyStore = openKeyStore(config, state, context, watch =>
+        keyCache.open(AbortSignal.any([watch, signal]))
+      )
       context.publish(keyStore.secrets.fingerprints.join(' '))
       // A node with the wrong secret should not serve the context. But one without a replica must not wait for a leader before it routes
-      // commands, so this check may be skipped. Each batch repeats it.
+      // commands, so this check may be skipped. Reading a key repeats it.
       const header = await withTimeout({ clock, timeoutMs: HEADER_TIMEOUT_MS }, () =>
         keyStore.readHeader().catch(() => undefined)
       )
@@ -101,6 +106,7 @@ export default definePlugin({
         ...parseFields(config),
         keyStore,
         scheduler,
+        clock,
         ignoresLostKeys: config.boolean('ignore-lost-keys')
       })
     },
@@ -118,6 +124,11 @@ function parseFields(config: ContextConfig) {
   return { rules, replacements: new Replacements(config.string('replacements') ?? '', rules) }
 }
 
-function openKeyStore(config: ContextConfig, state: PluginState, context: ContextInfo): KeyStore {
-  return new KeyStore(state, config.string('key')!, config.list('former-keys'), context.fail)
+function openKeyStore(
+  config: ContextConfig,
+  state: PluginState,
+  context: ContextInfo,
+  openCache?: (watch: AbortSignal) => CachedKeys
+): KeyStore {
+  return new KeyStore(state, config.string('key')!, config.list('former-keys'), context.fail, openCache)
 }

@@ -1,9 +1,8 @@
 import { createHmac, randomBytes } from 'node:crypto'
 import type { PluginState } from '../../../src/plugin-api.js'
 import { KEY_ID_LENGTH, type SubjectKey, seal, unseal } from './ciphertext.js'
+import { type CachedKeys, type FoundKey, SHREDDED } from './key-cache.js'
 import { formatHeader, HEADER, KEY_BYTES, MasterSecrets, parseHeader } from './master-secrets.js'
-
-export const SHREDDED = 'shredded'
 
 /** `unknown` means that the subject has no key, and `shredded-in-advance` that it has none and never will. */
 export type ShredOutcome = 'shredded' | 'already-shredded' | 'shredded-in-advance' | 'unknown'
@@ -14,17 +13,20 @@ export type ForEach = <T>(items: Iterable<T>, visit: (item: T) => void) => Promi
 /** Far below the size limit of one write. */
 const KEYS_PER_SLICE = 500
 
-/** The keys of one context's data subjects. It caches none of them, so shredding takes effect as soon as a replica has applied it. */
+/** The keys of one context's data subjects. Shredding takes effect as soon as a replica has applied it, because that ends their caching. */
 export class KeyStore {
   readonly secrets: MasterSecrets
   /** What the master secrets yield for the last header that was used. */
   #unlocked: { readonly header: string; readonly wrappingKeys: readonly Buffer[] } | undefined
+  #cached: { readonly watch: AbortSignal; readonly keys: CachedKeys | undefined } | undefined
 
   constructor(
     private readonly state: PluginState,
     secret: string,
     formerSecrets: readonly string[] = [],
-    private readonly onWrongSecret: (error: Error) => void = () => {}
+    private readonly onWrongSecret: (error: Error) => void = () => {},
+    /** Returns a place to keep keys in until `watch` is aborted. */
+    private readonly openCache?: (watch: AbortSignal) => CachedKeys
   ) {
     this.secrets = new MasterSecrets([...new Set([secret, ...formerSecrets])])
   }
@@ -81,16 +83,32 @@ export class KeyStore {
 
   /** Returns the keys with these ids. One that the context does not have is left out. */
   async find(ids: ReadonlySet<string>, forEach: ForEach) {
-    const keys = new Map<string, Buffer | typeof SHREDDED>()
-    for (const slice of slices(ids)) {
+    // The watch must begin before the keys are read, or it could miss a shred in between.
+    const cached = this.#cacheFor(await this.state.watch())
+    const keys = new Map<string, FoundKey>()
+    const missing: string[] = []
+    await forEach(ids, id => {
+      const key = cached?.get(id)
+      if (key === undefined) missing.push(id)
+      else keys.set(id, key)
+    })
+    for (const slice of slices(missing)) {
       const [header, ...stored] = await this.state.get([HEADER, ...slice])
       if (header === undefined) break
       const wrappingKeys = this.unlock(header)
       await forEach(slice.entries(), ([i, id]) => {
-        if (stored[i] !== undefined) keys.set(id, unwrap(wrappingKeys, id, stored[i]))
+        if (stored[i] === undefined) return
+        const key = unwrap(wrappingKeys, id, stored[i])
+        keys.set(id, key)
+        cached?.set(id, key)
       })
     }
     return keys
+  }
+
+  #cacheFor(watch: AbortSignal | undefined): CachedKeys | undefined {
+    if (watch !== this.#cached?.watch) this.#cached = watch && { watch, keys: this.openCache?.(watch) }
+    return this.#cached?.keys
   }
 
   /** Returns a header that names a secret. The first node that needs a key enters its own. */
@@ -136,7 +154,7 @@ function keyIdOf(salt: string, subject: string): string {
   return createHmac('sha256', salt).update(subject).digest('base64url').slice(0, KEY_ID_LENGTH)
 }
 
-function unwrap(wrappingKeys: readonly Buffer[], id: string, stored: string): Buffer | typeof SHREDDED {
+function unwrap(wrappingKeys: readonly Buffer[], id: string, stored: string): FoundKey {
   if (stored === SHREDDED) return SHREDDED
   for (const wrappingKey of wrappingKeys) {
     const key = unseal(wrappingKey, stored, id)
@@ -145,7 +163,7 @@ function unwrap(wrappingKeys: readonly Buffer[], id: string, stored: string): Bu
   throw new Error(`the stored key ${id} is corrupt`)
 }
 
-function* slices(items: ReadonlySet<string>): Generator<string[]> {
+function* slices(items: Iterable<string>): Generator<string[]> {
   const all = [...items]
   for (let i = 0; i < all.length; i += KEYS_PER_SLICE) yield all.slice(i, i + KEYS_PER_SLICE)
 }

@@ -51,6 +51,11 @@ export class PluginApi {
     return this.state.read(state => Promise.all(keys.map(key => state.get(plugin, key))))
   }
 
+  /** Returns a signal that is aborted as soon as this replica may have lost or changed one of the plugin's values. */
+  watch(plugin: string): Promise<AbortSignal> {
+    return this.state.read(async state => state.watch(plugin))
+  }
+
   /** Returns whether a plugin has stored any value, without a read barrier. */
   hasValues(plugin: string): Promise<boolean> {
     return this.state.read(state => state.hasValues(plugin))

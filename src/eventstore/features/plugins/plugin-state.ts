@@ -62,6 +62,8 @@ export interface SavedPlugins extends ContextPlugins {
 export class PluginFeatureState implements FeatureState<SavedPlugins | undefined> {
   /** The result of `prepare`: the current values of the keys in the next entry, and whether its condition holds. */
   #prepared: { readonly current: readonly (string | null)[]; readonly holds: boolean } | undefined
+  /** By plugin; see `watch`. */
+  readonly #watches = new Map<string, AbortController>()
 
   constructor(
     private readonly context: StateServices,
@@ -78,6 +80,11 @@ export class PluginFeatureState implements FeatureState<SavedPlugins | undefined
   async get(plugin: string, key: string): Promise<string | null> {
     const value = await this.context.overlay.get(this.#bucket(plugin), Buffer.from(key))
     return value?.toString() ?? null
+  }
+
+  /** Returns a signal that is aborted when a value of the plugin is overwritten or deleted, or when this state is closed. */
+  watch(plugin: string): AbortSignal {
+    return this.#watches.getOrInsertComputed(plugin, () => new AbortController()).signal
   }
 
   async hasValues(plugin: string): Promise<boolean> {
@@ -126,6 +133,15 @@ export class PluginFeatureState implements FeatureState<SavedPlugins | undefined
     return this.saved
   }
 
+  async close(): Promise<void> {
+    for (const plugin of this.#watches.keys()) this.#endWatch(plugin)
+  }
+
+  #endWatch(plugin: string): void {
+    this.#watches.get(plugin)?.abort()
+    this.#watches.delete(plugin)
+  }
+
   #use(saved: SavedPlugins): void {
     this.saved = saved
     this.context.fence = { key: interceptorKey(saved), epoch: saved.epoch, stamp: interceptorStamp(saved) }
@@ -134,13 +150,14 @@ export class PluginFeatureState implements FeatureState<SavedPlugins | undefined
   }
 
   #change(
-    { plugin, entries, erasedBy: requester, erasureId: id = '', rotatedKeys }: ValueChange,
+    { plugin, entries, ifAbsent, erasedBy: requester, erasureId: id = '', rotatedKeys }: ValueChange,
     atMs: number
   ): (string | null)[] {
     const { current, holds } = this.#prepared ?? assert.fail('prepare() must be called before apply()')
     this.#prepared = undefined
     // Entries of earlier feature versions were applied unconditionally, and a replay must reach the same state.
     if (!holds && this.context.featureVersion >= CONDITION_FEATURE_VERSION) return []
+    if (!ifAbsent) this.#endWatch(plugin)
     const kind = rotatedKeys === undefined ? 'shred' : 'rotation'
     const count = rotatedKeys ?? entries.length
     if (requester !== undefined) this.deps.transformations.recordErasure({ id, kind, atMs, requester, count })
