@@ -22,10 +22,11 @@ import {
   blankEvent,
   ErasedValues,
   isEncrypted,
-  type Literal,
   literalsOf,
-  maskEvent
+  maskEvent,
+  someLiteral
 } from './masking.js'
+import type { Literal } from './payload.js'
 import type { Subject } from './selection.js'
 import type { Masking } from './stored-events.js'
 
@@ -49,7 +50,7 @@ export interface CopySearch {
   readonly hasLostEvents: boolean
   /** Collects the descriptions of the copies that may hold the data, but stay as they are. */
   readonly remaining: Set<string>
-  /** Accounts for the memory of a scheduled event's new content, or throws. */
+  /** Accounts for the memory of a scheduled event's new content. */
   hold?(bytes: number): void
 }
 
@@ -206,7 +207,7 @@ function inspectSnapshot({ content }: StoredItem, search: CopySearch, copies: Co
   const snapshot = readEventContent(content!.value).event
   const { aggregateIdentifier: id, aggregateSequenceNumber: sequence } = snapshot
   if (copies.snapshots.has(`${sequence} ${id}`) || remaining.has(describeSnapshot(snapshot))) return
-  if (!isEncrypted(message) && !holdsValue(literalsOf(message, content!.value), masking)) return
+  if (!isEncrypted(message) && !snapshotHoldsValue(message, masking, content!.value)) return
   if (masking!.tagValues.has(id)) addSnapshot(snapshot, search, copies)
   else remaining.add(`${describeSnapshot(snapshot)}, whose events may hold it too`)
 }
@@ -235,10 +236,9 @@ function inspectDcbSnapshot(item: StoredItem, search: CopySearch, copies: Copies
   const hash = item.keyHash.toString('hex')
   const keys = subject === undefined ? [] : [`${name}\0${subject.id}`, subject.id]
   const hasId = keys.some(key => createHash('sha256').update(key).digest('hex') === hash)
-  const literals = literalsOf(message)
-  const holds = holdsValue(literals, masking)
+  const holds = snapshotHoldsValue(message, masking)
   const isErased = hasLostEvents ? hasId && (holds || subject!.key === undefined) : hasId || holds
-  const mentions = !masking && literals.some(each => mayIdentify(each, subject))
+  const mentions = !masking && someLiteral(message, each => mayIdentify(each, subject))
   if (isErased && !keepsSnapshots) copies.dcbSnapshots.set(hash, { ...item, content: undefined })
   else if (hasId || holds || mentions || isOpaque(message, search))
     remaining.add(`DCB snapshot ${name}, whose key has the SHA-256 ${hash}`)
@@ -246,6 +246,17 @@ function inspectDcbSnapshot(item: StoredItem, search: CopySearch, copies: Copies
 
 function holdsValue(literals: readonly Literal[], masking: Masking | undefined): boolean {
   return masking?.values.isEmpty === false && literals.some(each => masking.values.areInLiteral(each))
+}
+
+function snapshotHoldsValue(
+  snapshot: InterceptedMessage,
+  masking: Masking | undefined,
+  event?: Buffer
+): boolean {
+  return (
+    masking?.values.isEmpty === false &&
+    someLiteral(snapshot, each => masking.values.areInLiteral(each), event)
+  )
 }
 
 /** Returns whether a copy cannot be searched, or there is nothing to search it for. */

@@ -21,7 +21,7 @@ export class DeclaredMasking extends Masking {
   /** Each version has its own share of the sample, so that none can crowd out another. */
   readonly #versionBytesMax: number
 
-  /** Throws AXONIQ-2311 if the request exceeds a bound. `hold` accounts for the memory of the sample, or throws. */
+  /** Throws AXONIQ-2311 if the request exceeds a bound. `hold` accounts for the memory of the sample. */
   constructor(
     { tagKey, tagValue, version }: EraseRequest,
     rules: readonly EncryptionRule[],

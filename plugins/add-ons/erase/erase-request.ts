@@ -1,13 +1,14 @@
 /** Serves one request of `PersonalData.Erase` (erasure.proto), with the steps of the command but without anybody to ask. */
+import { setTimeout as delay } from 'node:timers/promises'
 import { Progress } from '../../../src/cli/progress.js'
 import type { Client } from '../../../src/client/index.js'
-import { type Clock, formatList, type Reservation, sleep } from '../../../src/kernel/index.js'
+import { formatList } from '../../../src/kernel/index.js'
 import type { EraseRequest, EraseResponse } from '../../../src/wire/generated/erasure.js'
 import { TransformationState } from '../../../src/wire/generated/event.js'
-import { overloadError, ServerError } from '../../../src/wire/index.js'
+import { ServerError } from '../../../src/wire/index.js'
 import { Copies, findCopies } from './copies.js'
 import { DeclaredMasking } from './declared.js'
-import { cancelErasure, isByService, newestTransformation, startCompaction } from './erasure.js'
+import { cancelOpenErasure, newestTransformation, startCompaction } from './erasure.js'
 import { Execution, POLL_INTERVAL_MS } from './execution.js'
 import { fetchEncryptionRules } from './identifiers.js'
 import type { Findings } from './preview.js'
@@ -23,9 +24,9 @@ const SILENT = new Progress({ showStatus() {} }, '', '')
 
 interface Deps {
   readonly client: Client
-  readonly clock: Clock
-  readonly memory: Reservation
   readonly signal: AbortSignal
+  /** Accounts for the memory of an event that is kept until the end. */
+  hold(bytes: number): void
 }
 
 /** The caller must not run two requests in one context at a time. */
@@ -80,11 +81,7 @@ async function carryOut(findings: Findings, deps: Deps): Promise<void> {
   // A node that was killed leaves its erasure open, which would block all others. Whoever requested it got no reply, and will repeat it.
   await cancelOpenErasure(client)
   const hasWork = countChanges(findings) > 0
-  if (hasWork)
-    await execution.erase(findings).catch(async (error: unknown) => {
-      await cancelOpenErasure(client).catch(() => {})
-      throw error
-    })
+  if (hasWork) await execution.erase(findings)
   // Also if nothing is left to mask, because an earlier attempt may have failed at this step.
   const found = fields.filter(field => counts.get(field)! > 0)
   if (hasWork || findings.selection.erasedTokens.length > 0) await execution.notify(findings, found)
@@ -94,11 +91,7 @@ function countChanges({ selection, copies }: Findings): number {
   return selection.tokens.length + copies.scheduled.length - copies.unchanged.size
 }
 
-async function plan(request: EraseRequest, scanner: Scanner, { client, memory, signal }: Deps) {
-  function hold(bytes: number) {
-    if (!memory.fits(bytes)) throw overloadError(memory, bytes)
-    memory.charge(bytes)
-  }
+async function plan(request: EraseRequest, scanner: Scanner, { client, hold, signal }: Deps) {
   const masking = new DeclaredMasking(request, await fetchEncryptionRules(client), hold)
   const tokens = await scanner.findTagged(request.tagKey, request.tagValue, EVENTS_MAX + 1)
   if (tokens.length > EVENTS_MAX)
@@ -130,14 +123,7 @@ function refusal(reason: string): ServerError {
   return new ServerError('AXONIQ-2311', `Nothing was erased, because ${reason}`)
 }
 
-async function awaitApplied({ client, clock, signal }: Deps): Promise<void> {
+async function awaitApplied({ client, signal }: Deps): Promise<void> {
   while ((await newestTransformation(client, signal))?.state === TransformationState.APPLYING)
-    await sleep(clock, POLL_INTERVAL_MS, signal)
-}
-
-/** Never touches a transformation that somebody else has opened. */
-async function cancelOpenErasure(client: Client): Promise<void> {
-  const newest = await newestTransformation(client)
-  if (newest?.state === TransformationState.ACTIVE && isByService(newest))
-    await cancelErasure(client, newest.transformationId!.id)
+    await delay(POLL_INTERVAL_MS, undefined, { signal })
 }

@@ -52,7 +52,7 @@ export function isErasure({ description }: Transformation): boolean {
   return DESCRIPTION.test(description)
 }
 
-export function isByService({ description }: Transformation): boolean {
+function isByService({ description }: Transformation): boolean {
   return DESCRIPTION.exec(description)?.[2] !== undefined
 }
 
@@ -125,6 +125,13 @@ export async function applyErasure(
 
 export async function cancelErasure(client: Client, id: string): Promise<void> {
   await responsesOf(client.call(service.CancelTransformation, [{ id }]))
+}
+
+/** Cancels an open erasure of `PersonalData.Erase`. Never touches a transformation that somebody else has opened. */
+export async function cancelOpenErasure(client: Client): Promise<void> {
+  const newest = await newestTransformation(client)
+  if (newest?.state === TransformationState.ACTIVE && isByService(newest))
+    await cancelErasure(client, newest.transformationId!.id)
 }
 
 /** Tells every member to remove its remaining copies of the old content. */

@@ -80,9 +80,14 @@ export function fieldsFor({ type, revision }: TypeAndRevision, fields: readonly 
 export function parsePayload(data: Buffer): Payload | undefined {
   if (!isUtf8(data)) return undefined
   const text = data.toString()
-  const format = /^\s*</.test(text) ? 'XML' : 'JSON'
+  const format = formatOf(text)
   const root = format === 'XML' ? parseXml(text) : parseJson(text)
   return root && { format, text, root }
+}
+
+/** Returns the only format that a text may have. */
+export function formatOf(text: string): Payload['format'] {
+  return /^\s*</.test(text) ? 'XML' : 'JSON'
 }
 
 /** Returns the values that a path selects, including nulls. A type marker is selected only by its name. */

@@ -1,9 +1,9 @@
-import { MyelinError } from '../../../src/client/index.js'
 import { Clock, contribute, definePlugin, Mutex } from '../../../src/kernel/index.js'
 import { Clients } from '../../../src/local-client/index.js'
-import { EraseRequest, EraseResponse } from '../../../src/wire/generated/erasure.js'
+import { EraseRequest } from '../../../src/wire/generated/erasure.js'
 import { GrpcService, type ServerCall, unaryMethod } from '../../../src/wire/grpc/index.js'
-import { encodeMessage, isErrorCode, requestDecoder, ServerError } from '../../../src/wire/index.js'
+import { requestDecoder, ServerError } from '../../../src/wire/index.js'
+import { Erasers } from './erasers.js'
 
 const decodeEraseRequest = requestDecoder('myelin.EraseRequest', EraseRequest)
 const TIMEOUT_MS = 600_000
@@ -24,6 +24,7 @@ function personalDataService(clients: Clients, clock: Clock): GrpcService {
   /** A context runs one transformation at a time. Admission control bounds the calls that wait. */
   const queues = new Map<string, Mutex>()
   const running = new Set<AbortController>()
+  const erasers = new Erasers(clock)
 
   async function handle(encoded: Buffer, call: ServerCall): Promise<Buffer> {
     // A preview contains events.
@@ -40,8 +41,8 @@ function personalDataService(clients: Clients, clock: Clock): GrpcService {
   /** Goes on if the caller leaves, so that no erasure stays half done. */
   async function erase(encoded: Buffer, { context, rights, memory: parent }: ServerCall): Promise<Buffer> {
     // Not decoded while it waits, when it would take more memory than it is charged for.
-    const request = decodeEraseRequest(encoded)
-    if (request.tagKey === '') throw new ServerError('AXONIQ-2311', 'The request has no tag')
+    const { tagKey, isPreview } = decodeEraseRequest(encoded)
+    if (tagKey === '') throw new ServerError('AXONIQ-2311', 'The request has no tag')
     const abort = new AbortController()
     const { signal } = abort
     const timer = clock.after(TIMEOUT_MS, () => abort.abort())
@@ -55,17 +56,16 @@ function personalDataService(clients: Clients, clock: Clock): GrpcService {
     })
     running.add(abort)
     try {
-      const { eraseDeclared } = await import('./erase-request.js')
-      return encodeMessage(EraseResponse, await eraseDeclared(request, { client, clock, memory, signal }))
+      return await erasers.run({ request: encoded, client, memory, signal })
     } catch (error) {
       if (signal.aborted)
         throw new ServerError(
           'AXONIQ-1400',
           'The erasure is not finished, because the node is stopping or ten minutes have passed. Repeat it'
         )
-      throw error instanceof MyelinError && isErrorCode(error.code)
-        ? new ServerError(error.code, error.message)
-        : error
+      // An open transformation would block all others, and a process that has died could not cancel it.
+      if (!isPreview) await (await import('./erasure.js')).cancelOpenErasure(client).catch(() => {})
+      throw error
     } finally {
       running.delete(abort)
       timer.cancel()
@@ -85,6 +85,7 @@ function personalDataService(clients: Clients, clock: Clock): GrpcService {
     ],
     drain() {
       for (const abort of running) abort.abort()
+      erasers.stopIdle()
     }
   }
 }

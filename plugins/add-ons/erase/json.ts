@@ -1,6 +1,14 @@
 /** Reads JSON payloads, including the type information that Jackson adds to them. */
-import { type Node, type ParseError, parseTree } from 'jsonc-parser'
-import { DEPTH_MAX, type Edit, JAVA_CLASS, type Member, type Span, type Value } from './payload.js'
+import { type JSONVisitor, type Node, type ParseError, parseTree, visit } from 'jsonc-parser'
+import {
+  DEPTH_MAX,
+  type Edit,
+  JAVA_CLASS,
+  type Literal,
+  type Member,
+  type Span,
+  type Value
+} from './payload.js'
 
 /** The other forms of a Java type id: an array class, a generic class, and a name relative to the base class. */
 const TYPE_ID = /^(\[+([BCDFIJSZ]|L[\w.$]+;)|([a-z_]\w*\.)+[A-Z][\w$]*<[\w.$,<> ]+>|(\.\w+)*\.[A-Z][\w$]*)$/
@@ -20,6 +28,49 @@ export function parseJson(text: string): Value | undefined {
     return root === undefined || errors.length > 0 ? undefined : toValue(text, root, 0)
   } catch (error) {
     if (error instanceof RangeError) return undefined
+    throw error
+  }
+}
+
+/**
+ * Returns whether a string, a number or a member's name passes the test, in constant memory. Unlike `parseJson`, it does not look through
+ * type ids, so they are tested too, and a path has only the last name. Returns undefined if none passes, and `parseJson` might refuse the
+ * text.
+ */
+export function someJsonLiteral(text: string, test: (literal: Literal) => boolean): boolean | undefined {
+  if (!JSON_START.test(text)) return undefined
+  /** The last name on the path of each open object or array. */
+  const names: Member['name'][] = []
+  let [isFound, isTooDeep] = [false, false]
+  const open = () => {
+    isTooDeep ||= names.length >= DEPTH_MAX
+    names.push(names.at(-1) ?? 0)
+  }
+  const close = () => void names.pop()
+  const visitor: JSONVisitor = {
+    onObjectBegin: open,
+    onArrayBegin: open,
+    onObjectEnd: close,
+    onArrayEnd: close,
+    onObjectProperty(name) {
+      if (!isTypeId(name)) names[names.length - 1] = name
+      isFound ||= test({ path: [name], value: name, isString: true, isName: true })
+    },
+    onLiteralValue(parsed: unknown, start, length) {
+      if (typeof parsed !== 'string' && typeof parsed !== 'number') return
+      const isString = typeof parsed === 'string'
+      const value = isString ? parsed : text.slice(start, start + length)
+      isFound ||= test({ path: names.slice(-1), value, isString })
+    },
+    onError() {
+      throw new SyntaxError('The payload is not JSON')
+    }
+  }
+  try {
+    visit(text, visitor, { disallowComments: true })
+    return isFound || (isTooDeep ? undefined : false)
+  } catch (error) {
+    if (error instanceof SyntaxError || error instanceof RangeError) return isFound || undefined
     throw error
   }
 }
@@ -64,12 +115,15 @@ function unwrap(node: Node): { readonly node: Node; readonly className?: string 
   const pair = type === 'object' && children.length === 1 ? children[0]!.children! : children
   const [id, inner] = pair
   if (pair.length !== 2 || id!.type !== 'string') return { node }
-  const isTypeId = JAVA_CLASS.test(id!.value) || TYPE_ID.test(id!.value)
   const isCertain =
     inner!.type === 'object' ||
     (type === 'array' && inner!.type !== 'string') ||
     QUALIFIED_CLASS.test(id!.value)
-  return isTypeId && isCertain ? { node: inner!, className: id!.value } : { node }
+  return isTypeId(id!.value) && isCertain ? { node: inner!, className: id!.value } : { node }
+}
+
+function isTypeId(text: string): boolean {
+  return JAVA_CLASS.test(text) || TYPE_ID.test(text)
 }
 
 /** Each child goes with the comma after it, or with the one before it if no later child stays. */

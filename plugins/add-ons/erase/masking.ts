@@ -1,8 +1,10 @@
 /** Masks the fields of one event, and looks for their values elsewhere. Nothing here calls a server. */
+import { isUtf8 } from 'node:buffer'
 import { type InterceptedMessage, READ, readEventContent, type TypedValue } from '../../../src/wire/index.js'
-import { type Field, fieldsFor, isTypeMarker, parsePayload } from './fields.js'
+import { type Field, fieldsFor, formatOf, isTypeMarker, parsePayload } from './fields.js'
 import type { Identity } from './identifiers.js'
-import type { Member, Value } from './payload.js'
+import { someJsonLiteral } from './json.js'
+import type { Literal, Value } from './payload.js'
 import { type Example, PayloadMask } from './payload-mask.js'
 import { maskText } from './shapes.js'
 
@@ -17,6 +19,8 @@ const DISTINCTIVE_LENGTH_MIN = 6
 /** Scripts without letter case, such as Chinese, have no spaces between words either. */
 const WORD_CHARACTER = '[\\p{LC}\\p{N}]'
 const VALUES_MAX = 1000
+/** The tree of a payload can take 300 times its size, so larger JSON is searched without one. */
+export const SEARCHED_TREE_BYTES_MAX = 64 * 1024
 
 export interface Masked {
   /** The encoded `Event`, or undefined if masking changes nothing. */
@@ -27,15 +31,6 @@ export interface Masked {
   readonly payload: PayloadMask | undefined
   /** Returns a value of the field that masking changes, if there is one. */
   exampleOf(field: Field): Example | undefined
-}
-
-/** A string, a number or a member's name in a payload, or a value in the metadata. */
-export interface Literal {
-  readonly path: readonly Member['name'][]
-  readonly value: string
-  readonly isString: boolean
-  /** Whether it is the name of the member at `path`. The keys of a map are data too. */
-  readonly isName?: boolean
 }
 
 /** The values that an erasure removes. They never leave this process. */
@@ -150,9 +145,10 @@ export function isEncrypted({ metaData }: InterceptedMessage): boolean {
  * Returns the literals of a message. A payload that cannot be parsed counts as one string with an empty path. With `event`, which is the
  * message as an encoded `Event`, serialized objects in the metadata count too.
  */
-export function literalsOf({ payload: { data }, metaData }: InterceptedMessage, event?: Buffer): Literal[] {
+export function literalsOf(message: InterceptedMessage, event?: Buffer): Literal[] {
+  const { data } = message.payload
   const root = parsePayload(data)?.root
-  const literals: Literal[] = root === undefined ? [{ path: [], value: data.toString(), isString: true }] : []
+  const literals: Literal[] = root === undefined ? [unparsed(data)] : []
   const paths = new Map<Value, Literal['path']>(root && [[root, []]])
   for (const [node, path] of paths) {
     if (isLiteral(node)) literals.push({ path, ...toLiteral(node) })
@@ -163,9 +159,29 @@ export function literalsOf({ payload: { data }, metaData }: InterceptedMessage, 
         literals.push({ path: childPath, value: name, isString: true, isName: true })
     }
   }
-  for (const [key, value] of event === undefined ? metaData : readEventContent(event).metaData())
-    literals.push({ path: [key], value: `${value ?? ''}`, isString: true })
-  return literals
+  return literals.concat(metaDataLiterals(message, event))
+}
+
+/** Returns whether one of `literalsOf` passes a test that needs at most the last step of a path. In large JSON, type ids may pass too. */
+export function someLiteral(
+  message: InterceptedMessage,
+  test: (literal: Literal) => boolean,
+  event?: Buffer
+): boolean {
+  const { data } = message.payload
+  const text = data.length > SEARCHED_TREE_BYTES_MAX && isUtf8(data) ? data.toString() : undefined
+  if (text === undefined || formatOf(text) === 'XML') return literalsOf(message, event).some(test)
+  return (someJsonLiteral(text, test) ?? test(unparsed(data))) || metaDataLiterals(message, event).some(test)
+}
+
+function unparsed(data: Buffer): Literal {
+  return { path: [], value: data.toString(), isString: true }
+}
+
+function metaDataLiterals({ metaData }: InterceptedMessage, event: Buffer | undefined): Literal[] {
+  const entries: Iterable<readonly [string, unknown]> =
+    event === undefined ? metaData : readEventContent(event).metaData()
+  return Array.from(entries, ([key, value]) => ({ path: [key], value: `${value ?? ''}`, isString: true }))
 }
 
 /** Adds the literals in the erased values, apart from their type markers. */

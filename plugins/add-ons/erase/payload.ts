@@ -39,6 +39,15 @@ export interface Member {
   readonly key?: Value
 }
 
+/** A string, a number or a member's name in a payload, or a value in the metadata. */
+export interface Literal {
+  readonly path: readonly Member['name'][]
+  readonly value: string
+  readonly isString: boolean
+  /** Whether it is the name of the member at `path`. The keys of a map are data too. */
+  readonly isName?: boolean
+}
+
 export interface Replacement {
   readonly json: string
   readonly value: Value

@@ -9,6 +9,7 @@ import {
   type Target,
   waitAtMost
 } from './attack.js'
+import { erasureTarget } from './erasure-target.js'
 import { Fixture, type FixtureOptions } from './fixture.js'
 import { grpcTargets, heldQueryTargets } from './grpc-targets.js'
 import { httpTargets } from './http-targets.js'
@@ -114,7 +115,8 @@ class Fuzzer {
       ...(await httpTargets(fixture)),
       ...grpcTargets(fixture),
       ...heldQueryTargets(fixture),
-      parkingTarget(fixture)
+      parkingTarget(fixture),
+      erasureTarget(fixture)
     ]
     // An administrator would take the cluster apart.
     const targets = isCluster

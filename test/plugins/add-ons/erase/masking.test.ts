@@ -1,10 +1,16 @@
 import t from 'tap'
 import { parseField } from '../../../../plugins/add-ons/erase/fields.js'
 import { parseEncryptionRules } from '../../../../plugins/add-ons/erase/identifiers.js'
-import { ErasedValues, maskEvent } from '../../../../plugins/add-ons/erase/masking.js'
+import {
+  ErasedValues,
+  literalsOf,
+  maskEvent,
+  SEARCHED_TREE_BYTES_MAX,
+  someLiteral
+} from '../../../../plugins/add-ons/erase/masking.js'
 import { isConstantLike } from '../../../../plugins/add-ons/erase/shapes.js'
 import type { Event } from '../../../../src/wire/generated/event.js'
-import { readEventContent, wrapMessage } from '../../../../src/wire/index.js'
+import { READ, readEventContent, wrapMessage } from '../../../../src/wire/index.js'
 import { eventOf, mask } from './mask.js'
 
 t.test('a field keeps its JSON type, and every other byte stays', async t => {
@@ -207,4 +213,39 @@ t.test('the values that are looked for are bounded', async t => {
   t.notOk(values.isIncomplete)
   values.add({ value: 'one more', isString: true })
   t.same([values.isIncomplete, values.areIn('one more')], [true, false])
+})
+
+t.test('a large payload is searched for all that its tree has', async t => {
+  const padding = ' '.repeat(SEARCHED_TREE_BYTES_MAX)
+  for (const payload of [
+    '{"name":"Ren\\u00e9e \\"R\\"","ids":[1.50,{"orderId":9007199254740993}],"ok":true,"none":null}',
+    '{"customerId":["java.lang.Long",7],"orderId":{"com.acme.OrderId":"8"},"after":{"a":{}},"z":1}',
+    '"text"',
+    '{"broken":"Ada",',
+    '{"comment":1} // Ada',
+    `${'['.repeat(502)}"Ada"${']'.repeat(502)}`,
+    `${'['.repeat(50_000)}"Ada"${']'.repeat(50_000)}`,
+    '<a b="O&apos;Hara"/>',
+    'Ada'
+  ]) {
+    const event = eventOf(payload + padding, { user: { data: { $case: 'textValue', value: 'bob' } } })
+    const message = READ.event(event).message!
+    for (const { path, value, isString } of literalsOf(message, event)) {
+      const name = path.at(-1)
+      const isFound = someLiteral(
+        message,
+        each =>
+          each.value === value &&
+          each.isString === isString &&
+          (typeof name === 'number' || each.path.at(-1) === name),
+        event
+      )
+      t.ok(isFound, `${value.trim().slice(0, 20)} in ${payload.slice(0, 20)}`)
+    }
+  }
+  const { message } = READ.event(eventOf(`{"a":17}${padding}`))
+  t.notOk(
+    someLiteral(message!, ({ path }) => path.length === 0),
+    'valid JSON does not count as one text'
+  )
 })

@@ -4,6 +4,7 @@ import { z } from 'zod'
 import { connect } from '../../../../src/client/entry.js'
 import { defineEvent, defineProjection, defineState, Erased, rpcs } from '../../../../src/client/index.js'
 import { type Client, Clients } from '../../../../src/local-client/index.js'
+import { TransformationState } from '../../../../src/wire/generated/event.js'
 import { ServerError } from '../../../../src/wire/index.js'
 import { collect, range } from '../../../client/support/helpers.js'
 import { runInProcess, runMyelin } from '../../../support/command-line.js'
@@ -107,12 +108,12 @@ t.test('an application erases by its definitions', async t => {
     })
   }
 
-  function beforeCall(t: Test, rpc: unknown, hook: (request: number) => unknown) {
+  function beforeCall(t: Test, rpc: { path: string }, hook: (request: number) => unknown) {
     override(t, (opened, request) => {
       const call = opened.call.bind(opened)
       return {
         async *call(...args: Parameters<typeof call>) {
-          if (args[0] === rpc) await hook(request)
+          if ((args[0] as unknown) === rpc.path) await hook(request)
           yield* call(...args)
         }
       }
@@ -314,6 +315,50 @@ t.test('an application erases by its definitions', async t => {
       await collect(client.call(service.CancelTransformation, [other!]))
       await start('myelin erase: 1 events, tokens 0a (for an application)')
       t.hasStrict(await events.erase({ patient: 'fay' }, ALL), { count: 1 })
+    }
+  )
+
+  await t.test('a value is found at the end of a snapshot whose tree would take a gigabyte', async t => {
+    const store = rpcs.DcbSnapshotStore
+    const add = (key: string, last: string) => {
+      const payload = Buffer.from(`[${'[],'.repeat(1_300_000)}"${last}"]`)
+      const snapshot = { name: 'Hostile', version: '1', payload, timestamp: 0, metadata: {} }
+      return collect(client.call(store.Add, [{ key: Buffer.from(key), snapshot }]))
+    }
+    const count = async (key: string) =>
+      (await collect(client.call(store.List, [{ key: Buffer.from(key), toSequence: 1 }]))).length
+    await add('copy', 'una\\u0040now.example')
+    await add('other', 'somebody@else.example')
+    await events.append([contact('una')])
+    t.strictSame((await events.erase({ patient: 'una' }, ALL)).remaining, [])
+    t.strictSame([await count('copy'), await count('other')], [0, 1])
+    await collect(client.call(store.Delete, [{ key: Buffer.from('other'), toSequence: 1 }]))
+  })
+
+  await t.test(
+    'an erasure that runs out of memory fails alone, and leaves no transformation open',
+    async t => {
+      const hostile = { type: 'ContactChanged', version: '3', tags: { patient: 'val' } }
+      await events.append([
+        { ...hostile, data: { email: 'val@now.example', rest: Array(1_300_000).fill([]) } }
+      ])
+      await collect(
+        client.call(service.StartTransformation, [
+          { description: 'myelin erase: 1 events, tokens 0 (for an application)' }
+        ])
+      )
+      const version = [{ type: hostile.type, number: 3, path: ['email'] }]
+      await t.rejects(
+        collect(client.call(rpcs.PersonalData.Erase, [{ tagKey: 'patient', tagValue: 'val', version }])),
+        {
+          code: 'AXONIQ-2002',
+          message: /more than \d+ MB of memory.*myelin erase/
+        }
+      )
+      const all = await collect(client.call(service.Transformations, [{}]))
+      t.equal(all[0]?.state, TransformationState.CANCELLED)
+      await events.append([contact('wes')])
+      t.hasStrict(await events.erase({ patient: 'wes' }, ALL), { count: 1 })
     }
   )
 

@@ -1,0 +1,31 @@
+// The entry point of an eraser process. It serves one request at a time, and exits when its IPC channel to the node closes.
+
+import { createClient, MyelinError } from '../../../src/client/index.js'
+import { EraseRequest, EraseResponse } from '../../../src/wire/generated/erasure.js'
+import { decodeMessage, encodeMessage, isErrorCode, ServerError } from '../../../src/wire/index.js'
+import { eraseDeclared } from './erase-request.js'
+import type { FromEraser, ToEraser } from './erasers.js'
+import { RelayChannel } from './relay.js'
+
+const send = (message: FromEraser) => process.send!(message)
+const channel = new RelayChannel(send)
+const client = createClient(channel, { name: 'erase', causation: false, tracing: false })
+/** The node ends a request by killing the process. */
+const { signal } = new AbortController()
+const hold = (bytes: number) => send({ kind: 'hold', bytes })
+
+async function erase(request: Buffer): Promise<FromEraser> {
+  try {
+    const response = await eraseDeclared(decodeMessage(EraseRequest, request), { client, hold, signal })
+    return { kind: 'done', response: encodeMessage(EraseResponse, response) }
+  } catch (error) {
+    const code = error instanceof ServerError || error instanceof MyelinError ? error.code : ''
+    return { kind: 'failed', error: error as Error, code: isErrorCode(code) ? code : undefined }
+  }
+}
+
+process.on('message', (message: ToEraser) => {
+  if (message.kind === 'erase') void erase(message.request).then(send)
+  else channel.receive(message)
+})
+process.on('disconnect', () => process.exit())
