@@ -1,4 +1,5 @@
 import { LAST_RELEASE, releaseServer } from '../../test/upgrade/last-release.js'
+import { closedLoop } from '../measuring/load.js'
 import { ratioOf } from '../measuring/rounds.js'
 import type { Run } from '../measuring/run.js'
 import { Myelin, withMyelin } from '../systems/myelin.js'
@@ -6,9 +7,9 @@ import { ENCRYPTION_PROPERTIES, encrypt, SUBJECT } from '../systems/myelin-encry
 import { withSystems } from '../systems/system.js'
 import {
   compareSides,
-  compareSystems,
   EVENTS_PER_ENTITY,
   fill,
+  openLoad,
   replayOf,
   STORED_EVENTS,
   WORKLOADS
@@ -36,7 +37,7 @@ export function encryption(run: Run): Promise<void> {
 
 /**
  * Compares a replay of encrypted events with the last release. Each entity is a subject, and its ten events are as far apart as possible,
- * so no subject occurs twice in a batch.
+ * so no subject occurs twice in a batch. A shred precedes each replay, which therefore begins without cached keys.
  */
 export function encryptionWithManySubjects(run: Run): Promise<void> {
   const events = run.overrides.events ?? STORED_EVENTS
@@ -47,8 +48,18 @@ export function encryptionWithManySubjects(run: Run): Promise<void> {
     for (const system of systems) await encrypt(system, 'default', SUBJECT.perEntity)
     await Promise.all(systems.map(system => fill(system, events)))
     const title = `replay with ${(events / EVENTS_PER_ENTITY).toLocaleString('en')} subjects, per event`
-    const replay = { ...WORKLOADS.replay, ...replayOf(events), title }
-    const [release, now] = await compareSystems(run, systems, replay, { rounds: 3, warmUpSeconds: 0 })
+    const replay = { ...WORKLOADS.replay, ...replayOf(events) }
+    let shreds = 0
+    const subjects = systems.map(system => ({
+      name: system.name,
+      async measure() {
+        await system.run('shred', `nobody-${shreds++}`, '--in-advance', '--yes')
+        const load = (await openLoad(system, replay))!
+        return closedLoop(load, 0).finally(() => load.close())
+      }
+    }))
+    // A replay takes seconds, and so warms up by itself.
+    const [release, now] = await run.compare(title, subjects, { rounds: 3, warmUpSeconds: 0 })
     run.atLeast('rate ratio to the last release', ratioOf(now!, release!, 'perSecond'), RELEASE_RATIO_MIN)
   })
 }
