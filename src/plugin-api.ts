@@ -45,7 +45,7 @@ export { all, type Dependency, lazy, optional, type Resolved } from './kernel/di
 export { type ExtensionPoint, extensionPoint, type Token, token } from './kernel/di/token.js'
 export { Fatal } from './kernel/fatal.js'
 export { type Health, HealthCheck, type HealthStatus, healthOf, type Problem } from './kernel/health.js'
-export { parseTime, sleep, TIMED_OUT, withTimeout, yieldToEventLoop } from './kernel/index.js'
+export { parseTime, sleep, TIMED_OUT, TimeSlice, withTimeout, yieldToEventLoop } from './kernel/index.js'
 export { KernelInfo, type KernelPhase, type PluginInfo } from './kernel/kernel-info.js'
 export { Logger, type LogMethod } from './kernel/logger.js'
 export { counter, gauge, type Measurement, MetricsSource } from './kernel/measurements.js'

@@ -4,7 +4,7 @@ import {
   type InterceptedEvent,
   type RequestScope,
   type Scheduler,
-  yieldToEventLoop
+  TimeSlice
 } from '../../../src/plugin-api.js'
 import {
   type EncryptedField,
@@ -34,8 +34,8 @@ export interface HookOptions {
 const NULL = Buffer.from('null')
 /** Bounds the memory of one transaction, and the keys that it can create. */
 const TRANSACTION_FIELDS_MAX = 50_000
-/** An append needs several iterations of the event loop, and waits for one slice of a replay in each. */
-const SLICE_MS = 0.25
+/** The scheduler's budget. */
+const SLICE_MS_MAX = 10
 
 /** Returns the hooks that encrypt and decrypt. They are synchronous for a batch that needs no key. */
 export function encryptionHooks(options: HookOptions): Hooks {
@@ -49,9 +49,10 @@ export function encryptionHooks(options: HookOptions): Hooks {
       return selected.length > 0 && encrypt(selected, flagged, options, scope)
     },
     read(events, scope) {
+      if (events.some(isMarked)) return decrypt(events, options, inSlices(options, scope))
       // Clients could store the flag while the plugin was not active.
-      const needsWork = (event: InterceptedEvent) => isMarked(event) || event.metaData.has(SHREDDED_KEY)
-      return events.some(needsWork) && decrypt(events, options, inSlices(options, scope))
+      for (const event of events) dropFlag(event)
+      return undefined
     }
   }
 }
@@ -170,21 +171,13 @@ function inTurns(scheduler: Scheduler, { context, rights, signal }: RequestScope
     })
 }
 
-/**
- * Like `inTurns`, but also lets the event loop run after each short slice, because a replay would use up the scheduler's budget in every
- * iteration. On a busy node the slices grow with the wait, so that a batch does not miss its deadline.
- */
+/** Like `inTurns`, but also yields after each short slice, because a replay would use up the scheduler's budget in every iteration. */
 function inSlices({ scheduler, clock }: HookOptions, { context, rights, signal }: RequestScope): ForEach {
-  let endMs = clock.monotonicMs() + SLICE_MS
+  const slice = new TimeSlice(clock, SLICE_MS_MAX)
   return async (items, visit) => {
     for (const item of items) {
-      const nowMs = clock.monotonicMs()
-      if (nowMs >= endMs || scheduler.isSpent) {
-        if (nowMs >= endMs) await yieldToEventLoop(clock)
-        if (scheduler.isSpent) await scheduler.nextTurn({ context, caller: rights.identity.id })
-        const resumedMs = clock.monotonicMs()
-        endMs = resumedMs + Math.max(SLICE_MS, (resumedMs - nowMs) / 2)
-      }
+      if (slice.isOver) await slice.next()
+      if (scheduler.isSpent) await scheduler.nextTurn({ context, caller: rights.identity.id })
       signal.throwIfAborted()
       visit(item)
     }

@@ -1,7 +1,7 @@
 import { readdirSync, realpathSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep, setImmediate as yieldToEventLoop } from 'node:timers/promises'
-import { Mutex } from '../../../src/kernel/index.js'
+import { Mutex, systemClock, TimeSlice } from '../../../src/kernel/index.js'
 import type { KeyRange } from '../../../src/storage/index.js'
 import {
   type Engine,
@@ -20,9 +20,8 @@ import {
 /** A put, or a delete if there is no value. */
 type Change = readonly [key: Buffer, value?: Buffer]
 
-/** Transactions are built on the event loop, in slices of a few milliseconds. */
-const SLICE_CHANGES_MAX = 500
-const SLICE_BYTES_MAX = 1024 * 1024
+/** Transactions are built on the event loop. */
+const SLICE_MS_MAX = 2
 
 /** The library allows a process to open the same database twice. The other engines reject that, so this adapter does too. */
 const openLocations = new Set<string>()
@@ -189,15 +188,12 @@ export class HarperfastEngine implements Engine {
   async #commit(changes: Change[]): Promise<void> {
     const transaction = new this.library.Transaction(this.#database.store, { disableSnapshot: true })
     changes.reverse()
+    const slice = new TimeSlice(systemClock, SLICE_MS_MAX)
     while (changes.length > 0) {
-      let bytes = 0
-      for (let i = 0; i < SLICE_CHANGES_MAX && bytes < SLICE_BYTES_MAX && changes.length > 0; i++) {
-        const [key, value] = changes.pop()!
-        if (value === undefined) transaction.removeSync(key)
-        else transaction.putSync(key, value)
-        bytes += key.length + (value?.length ?? 0)
-      }
-      if (changes.length > 0) await yieldToEventLoop()
+      if (slice.isOver) await slice.next()
+      const [key, value] = changes.pop()!
+      if (value === undefined) transaction.removeSync(key)
+      else transaction.putSync(key, value)
     }
     await transaction.commit()
   }

@@ -1,6 +1,6 @@
 import assert from 'node:assert'
 import type { GroupPosition } from '../../consensus/index.js'
-import { batched, Mutex, SingleFlight, type Timer, yieldToEventLoop } from '../../kernel/index.js'
+import { batched, Mutex, SingleFlight, type Timer, TimeSlice } from '../../kernel/index.js'
 import {
   type CheckpointChain,
   type KeyValueBatch,
@@ -58,7 +58,7 @@ export interface CheckpointerOptions
   readonly replayBytesMax: number
 }
 
-const SLICE_MS = 2
+const SLICE_MS_MAX = 2
 /** A checkpoint in progress may have started before the requested entry was applied, so one run is not always enough. */
 const ADVANCE_RUNS_MAX = 3
 
@@ -295,14 +295,11 @@ export class Checkpointer {
    */
   async #collect(cuts: readonly [number, CheckpointCut][], batch: KeyValueBatch): Promise<void> {
     let changes = 0
-    let sliceEndsMs = this.options.clock.monotonicMs() + SLICE_MS
+    const slice = new TimeSlice(this.options.clock, SLICE_MS_MAX)
     for (const [, cut] of cuts) {
       for (const change of cut.changes()) {
         change(batch)
-        if ((++changes & 63) === 0 && this.options.clock.monotonicMs() >= sliceEndsMs) {
-          await yieldToEventLoop(this.options.clock)
-          sliceEndsMs = this.options.clock.monotonicMs() + SLICE_MS
-        }
+        if ((++changes & 15) === 0 && slice.isOver) await slice.next()
       }
     }
   }
