@@ -28,4 +28,3 @@ process.on('message', (message: ToEraser) => {
   if (message.kind === 'erase') void erase(message.request).then(send)
   else channel.receive(message)
 })
-process.on('disconnect', () => process.exit())
