@@ -4,6 +4,7 @@ import {
   type CliEnvironment,
   type ConfigCheckResult,
   type DemoRequest,
+  disablePretenuring,
   exitOnUnexpectedErrors,
   exitOnUnhandledSignals,
   limitBufferPool,
@@ -114,6 +115,7 @@ async function run({ argv, explain, loopback }: StartRequest, stop: StopRequest)
   try {
     await kernel.start()
     optimizeEarly()
+    disablePretenuring()
     if (kernel.settings.boolean('axoniq.axonserver.accesscontrol.enabled'))
       warnIfDataIsWorldReadable(kernel.settings.string('axoniq.axonserver.controldb-path')!, log)
     warnIfUnauthenticated(kernel.settings, log)

@@ -43,6 +43,14 @@ export function limitYoungGeneration(): void {
   })
 }
 
+/**
+ * Makes V8 allocate every object in the young generation. By default, once many objects of a literal have lived long, as those of bulk
+ * appends do, it puts all later ones into the old generation. The buffers that a replay stores in them then cause a full collection a second.
+ */
+export function disablePretenuring(): void {
+  if (!hasNodeOption(/allocation.site.pretenuring/)) setFlagsFromString('--no-allocation-site-pretenuring')
+}
+
 /** The old generation must have shrunk by this much, and to this share of its peak. Under a steady load, it keeps at least half. */
 const SPARE_BYTES_MIN = 64 * 1024 * 1024
 const REMAINING_SHARE_MAX = 0.4

@@ -16,7 +16,12 @@ export type {
   DemoRequest,
   StartRequest
 } from './environment.js'
-export { limitOldGeneration, limitYoungGeneration, releaseSparePages } from './heap-limits.js'
+export {
+  disablePretenuring,
+  limitOldGeneration,
+  limitYoungGeneration,
+  releaseSparePages
+} from './heap-limits.js'
 export { type ParsedArguments, parseTimeOrAge, UsageError } from './options.js'
 export { printChunks, StatusLine } from './output.js'
 export { PidFile } from './pid-file.js'
