@@ -344,6 +344,9 @@ t.test('an entity expires however often it is used, and also leaves an idle clie
     open(t, { clock, entityCache: { maxBytes: 1e6, maxAgeMs: 1000 } }),
     unique('book')
   ]
+  // Starts the sweeps, so that none coincides with the expiry.
+  await note([unique('book')], 'a')
+  clock.advance(100)
   await note([book], 'a')
   clock.advance(999)
   t.equal((await note([book], 'b')).calls, 'Append')

@@ -4,7 +4,7 @@ import t from 'tap'
 import { CLUSTER_MUTANTS } from '../simulation/cluster/mutants/mutants.js'
 import { applyPatch } from '../simulation/cluster/mutants/patch-hook.js'
 import { repository } from '../support/repository.js'
-import { KEY_CACHE_MUTANTS } from './key-cache-mutants.js'
+import { CACHE_MUTANTS } from './cache-mutants.js'
 import { MUTATIONS } from './mutations/index.js'
 import { readCore, Sandbox } from './sandbox.js'
 
@@ -26,8 +26,8 @@ t.test('every mutant of the cluster simulator matches the compiled code exactly 
   }
 })
 
-t.test('every mutant of the key cache matches the compiled code exactly once', async t => {
-  for (const patch of KEY_CACHE_MUTANTS)
+t.test('every mutant of a cache matches the compiled code exactly once', async t => {
+  for (const patch of CACHE_MUTANTS)
     t.doesNotThrow(
       () => applyPatch(readFileSync(join(repository, 'dist', `${patch.file}.js`), 'utf8'), patch),
       patch.find
