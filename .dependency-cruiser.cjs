@@ -71,7 +71,8 @@ module.exports = {
           area('client'),
           '^src/wire/generated/',
           '^src/wire/http2/frames\\.ts$',
-          'node_modules/(@bufbuild/protobuf|@grpc/grpc-js|@opentelemetry/api)/'
+          '@bufbuild/protobuf/',
+          'node_modules/(@grpc/grpc-js|@opentelemetry/api)/'
         ],
         dependencyTypesNot: ['core']
       }
