@@ -14,6 +14,8 @@ cpSync(join(root, 'dist/bundle/src/client.cjs'), join(client, 'client.cjs'))
 // The map contains the sources, whose paths must not lead out of the package.
 const map = JSON.parse(readFileSync(join(root, 'dist/bundle/src/client.cjs.map'), 'utf8'))
 map.sources = map.sources.map(source => source.replace('../../../', '../'))
+// No error of an application arises in the wire formats, so their file names and lines are enough.
+map.sourcesContent = map.sourcesContent.map((text, i) => (map.sources[i].includes('/src/wire/') ? '' : text))
 writeFileSync(join(client, 'client.cjs.map'), JSON.stringify(map))
 cpSync(join(root, 'dist/bundle/src/client.js'), join(client, 'client.mjs'))
 for (const name of ['client.d.cts', 'client.d.mts'])

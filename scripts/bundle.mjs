@@ -6,7 +6,7 @@ import { cpSync, existsSync, readdirSync, readFileSync, rmSync, statSync, writeF
 import { createRequire } from 'node:module'
 import { basename, join, posix } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
-import { build } from 'esbuild'
+import { build, transform } from 'esbuild'
 import { bundledLibraries, licenseTexts, REQUIRE_BANNER } from './packaging/libraries.mjs'
 import { dropRedundantImports } from './packaging/redundant-imports.mjs'
 import { copySwaggerUi } from './packaging/swagger-ui.mjs'
@@ -38,14 +38,18 @@ const dropUnusedModules = {
   }
 }
 
-/** An esbuild plugin that leaves the generated codecs out of a source map, two thirds of which they would be, by mapping only their start. */
-const unmapCodecs = {
-  name: 'unmap-codecs',
+/**
+ * An esbuild plugin that shortens the generated codecs, which nobody reads. It also leaves them out of a source map, two thirds of which they
+ * would be, by mapping only their start.
+ */
+const compactCodecs = {
+  name: 'compact-codecs',
   setup(builder) {
-    builder.onLoad({ filter: /wire.generated.[^.]+\.ts$/ }, ({ path }) => {
+    builder.onLoad({ filter: /wire.generated.[^.]+\.ts$/ }, async ({ path }) => {
+      const { code } = await transform(readFileSync(path, 'utf8'), { loader: 'ts', minifySyntax: true })
       const map = { version: 3, sources: [basename(path)], sourcesContent: [''], mappings: 'AAAA' }
       const url = `data:application/json;base64,${btoa(JSON.stringify(map))}`
-      return { contents: `${readFileSync(path, 'utf8')}\n//# sourceMappingURL=${url}`, loader: 'ts' }
+      return { contents: `${code}\n//# sourceMappingURL=${url}`, loader: 'js' }
     })
   }
 }
@@ -186,7 +190,7 @@ async function bundleClient() {
     packages: 'external',
     // Not minified, because Node.js applies a source map only with --enable-source-maps, and otherwise prints a line of this file.
     sourcemap: 'linked',
-    plugins: [unmapCodecs],
+    plugins: [compactCodecs],
     format: 'cjs',
     platform: 'node',
     target: NODE_TARGET,

@@ -208,11 +208,10 @@ function rpcTable(files) {
   const used = protocol.filter(file => services.some(text => text.includes(` ${aliasOf(file)}.`)))
   const content = `// Generated from proto/ by scripts/generators/protos.mjs.
 
-import type { BinaryWriter } from '@bufbuild/protobuf/wire'
 ${used.map(file => `import * as ${aliasOf(file)} from './${moduleOf(file)}.js'`).join('\n')}
 
 export interface Codec<T> {
-  encode(message: T, writer?: BinaryWriter): { finish(): Uint8Array }
+  encode(message: T): { finish(): Uint8Array }
   decode(bytes: Uint8Array): T
 }
 

@@ -199,6 +199,11 @@ export class Call<Request, Response> {
   }
 }
 
+/** `Codec` is public, and so omits the writer, whose class differs between ES modules and CommonJS. */
+interface GeneratedCodec<T> {
+  encode(message: T, writer: BinaryWriter): { finish(): Uint8Array }
+}
+
 /** A new writer allocates several buffers as it grows, which takes longer than the encoding. */
 let idleWriter: BinaryWriter | undefined
 
@@ -206,7 +211,7 @@ export function encode<T>(codec: Codec<T>, message: T): Buffer {
   const writer = idleWriter ?? new BinaryWriter()
   // After an exception, it holds part of a message.
   idleWriter = undefined
-  const bytes = codec.encode(message, writer).finish()
+  const bytes = (codec as GeneratedCodec<T>).encode(message, writer).finish()
   if (bytes.length <= KEPT_WRITER_BYTES_MAX) idleWriter = writer
   return asBuffer(bytes)
 }

@@ -1,6 +1,5 @@
 // Generated from proto/ by scripts/generators/protos.mjs.
 
-import type { BinaryWriter } from '@bufbuild/protobuf/wire'
 import * as admin from './admin.js'
 import * as command from './command.js'
 import * as common from './common.js'
@@ -20,7 +19,7 @@ import * as states from './states.js'
 import * as streamControl from './stream-control.js'
 
 export interface Codec<T> {
-  encode(message: T, writer?: BinaryWriter): { finish(): Uint8Array }
+  encode(message: T): { finish(): Uint8Array }
   decode(bytes: Uint8Array): T
 }
 
