@@ -46,7 +46,7 @@ export class DecisionRun {
   readonly #signal: AbortSignal | undefined
   /** Undefined if the decision does not use the cache, or no longer. */
   #cacheKeys: readonly string[] | undefined
-  /** An error does not tell, because middleware can throw during or after a successful append. */
+  /** Whether the last append may be stored. The error that is caught cannot say so, because middleware may throw after a success. */
   #mayHaveStored = false
 
   constructor(

@@ -6,7 +6,7 @@ import type { Headers } from '../transport.js'
 export const TABLE_BYTES = 4096
 /** What each field counts beyond its name and value (RFC 7541 §4.1). */
 const FIELD_OVERHEAD_BYTES = 32
-/** The first bits of each representation (RFC 7541 §6). */
+/** The leading bits that tell the kinds of entry in an HPACK header block apart (RFC 7541 §6). */
 const Prefix = { indexed: 0x80, added: 0x40, literal: 0x00, tableSize: 0x20 } as const
 /** It must satisfy `mayBeNodeJsClient`, because a proxy such as HAProxy passes it on, and half-closes a call that we have reset. */
 const USER_AGENT = `myelin-client/${CLIENT_VERSION}`
