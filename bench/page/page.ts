@@ -27,6 +27,9 @@ const applicationTable = (rows: readonly Row[]) =>
     clientMicros: 'Application µs'
   })
 
+const scaleTable = (rows: readonly Row[]) =>
+  changeTable(rows, ['perSecond', 'cpuMicros', 'elapsedMs', 'megabytes'])
+
 const TABLES: Readonly<Record<ScenarioName, (rows: readonly Row[]) => string>> = {
   typescript: applicationTable,
   'one-node': peersTable,
@@ -55,7 +58,8 @@ const TABLES: Readonly<Record<ScenarioName, (rows: readonly Row[]) => string>> =
       changeTable(rows.slice(0, 1), ['perSecond'])
     ].join('\n\n')
   },
-  scale: rows => changeTable(rows, ['perSecond', 'cpuMicros', 'elapsedMs', 'megabytes']),
+  'scale-classic': scaleTable,
+  'scale-dcb': scaleTable,
   'messaging-nodes': rows =>
     seriesTable(rows, ['Operation', 'Clients connect to'], {
       mainMicros: "Leader's main thread µs",

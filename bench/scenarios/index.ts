@@ -4,7 +4,7 @@ import { failover } from './failover.js'
 import { growth } from './growth.js'
 import { messagingNodes } from './messaging-nodes.js'
 import { neighbours } from './neighbours.js'
-import { scale } from './scale.js'
+import { scaleClassic, scaleDcb } from './scale.js'
 import { startup } from './startup.js'
 import { lastRelease, oneNode, threeNodes } from './throughput.js'
 import { typescript } from './typescript.js'
@@ -21,7 +21,8 @@ export const SCENARIOS = {
   neighbours,
   failover,
   growth,
-  scale,
+  'scale-classic': scaleClassic,
+  'scale-dcb': scaleDcb,
   'messaging-nodes': messagingNodes
 } as const satisfies Record<string, Benchmark>
 export type ScenarioName = keyof typeof SCENARIOS

@@ -8,7 +8,6 @@ import { timed } from '../measuring/load.js'
 import { type Metric, quantile, ratioOf, type Series } from '../measuring/rounds.js'
 import type { Run } from '../measuring/run.js'
 import { residentMegabytes } from '../measuring/usage.js'
-import { select } from '../options.js'
 import { Myelin } from '../systems/myelin.js'
 import { addNode, backUp, scrubAll } from '../systems/myelin-operations.js'
 import { type ConnectOptions, contextOf, withSystems } from '../systems/system.js'
@@ -32,23 +31,24 @@ interface Stores {
   titleOf(operation: string): string
 }
 
-/** Compares a context of 100 million events with one of a million, first a classic one and then one with tags. */
-export async function scale(run: Run): Promise<void> {
+export const scaleClassic = (run: Run) => scale(run, 'classic')
+export const scaleDcb = (run: Run) => scale(run, 'DCB')
+
+/** Compares a context of 100 million events with one of a million. */
+async function scale(run: Run, kind: 'classic' | 'DCB'): Promise<void> {
   const sizes = [SMALL_EVENTS, run.overrides.events ?? 100_000_000]
-  for (const kind of select(['classic', 'DCB'], run.overrides.rows)) {
-    const options = { classic: kind === 'classic' }
-    const starts = sizes.map(size => () => {
-      const name = `${size.toLocaleString('en')} events`
-      return Myelin.start({ name, contexts: [contextOf(options)], properties: PROPERTIES })
-    })
-    await withSystems(starts, async systems => {
-      const stores = { run, options, systems, sizes, titleOf: (operation: string) => `${kind}: ${operation}` }
-      await fillStores(stores)
-      await compareRestarts(stores)
-      await compareCalls(stores)
-      await compareOperations(stores)
-    })
-  }
+  const options = { classic: kind === 'classic' }
+  const starts = sizes.map(size => () => {
+    const name = `${size.toLocaleString('en')} events`
+    return Myelin.start({ name, contexts: [contextOf(options)], properties: PROPERTIES })
+  })
+  await withSystems(starts, async systems => {
+    const stores = { run, options, systems, sizes, titleOf: (operation: string) => `${kind}: ${operation}` }
+    await fillStores(stores)
+    await compareRestarts(stores)
+    await compareCalls(stores)
+    await compareOperations(stores)
+  })
 }
 
 async function fillStores({ run, options, systems, sizes, titleOf }: Stores): Promise<void> {
