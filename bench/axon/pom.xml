@@ -77,7 +77,7 @@
       <properties>
         <axon.version>4.13.0</axon.version>
         <application.sources>src/4/java</application.sources>
-        <connector.sources>src/4/java</connector.sources>
+        <connector.sources>../../test/compat/java/framework/src/main/java/myelin/compat/tuning</connector.sources>
       </properties>
       <dependencies>
         <dependency>

@@ -36,6 +36,7 @@ const TABLES: Readonly<Record<ScenarioName, (rows: readonly Row[]) => string>> =
   'three-nodes': peersTable,
   'axon-5': applicationTable,
   axon: applicationTable,
+  'axon-cached': applicationTable,
   release: rows => changeTable(rows, ['perSecond', 'cpuMicros', 'mainMicros']),
   startup: rows =>
     seriesTable(rows, ['', 'System'], { elapsedMs: 'Start ms', cpuMs: 'CPU ms', megabytes: 'Idle MB' }),
@@ -92,11 +93,13 @@ export function renderPage(results: Results): Record<string, string> {
     return blocks.join('\n\n')
   }
   const losses = lossesTable({
+    TypeScript: results.typescript?.rows ?? [],
     'one node': results['one-node']?.rows ?? [],
     'three nodes': results['three-nodes']?.rows ?? [],
     'large store': results.growth?.rows ?? [],
     'Axon Framework 5': results['axon-5']?.rows ?? [],
-    'Axon Framework 4': results.axon?.rows ?? []
+    'Axon Framework 4': results.axon?.rows ?? [],
+    'Axon Framework 4, with a cache': results['axon-cached']?.rows ?? []
   })
   const template = readFileSync(join(repository, TEMPLATE), 'utf8').replaceAll('](../../docs/', '](')
   const page = template.replace(/\{\{([\w-]+)\}\}/g, (_, name) => (name === 'losses' ? losses : render(name)))

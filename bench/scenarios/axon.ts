@@ -33,12 +33,34 @@ interface Side {
 export function axon4(run: Run, commands?: number): Promise<void> {
   const sides: Side[] = [
     { name: 'PostgreSQL', connector: '4.13' },
-    { name: 'Myelin', connector: '4.13', context: 'classic' },
+    { name: 'Myelin', connector: '4.13', context: 'classic' }
+  ]
+  return compareSides(run, sides, commands)
+}
+
+/** Like `axon4`, but both sides have the framework's aggregate cache, and Myelin has the other settings of the tutorial too. */
+export function axon4Cached(run: Run, commands?: number): Promise<void> {
+  const tutorial = { cache: 'true', directCalls: 'true' }
+  const sides: Side[] = [
+    { name: 'PostgreSQL', connector: '4.13', properties: { cache: 'true' } },
+    { name: 'Myelin', connector: '4.13', context: 'classic', properties: tutorial },
+    {
+      name: 'Myelin, only the cache',
+      connector: '4.13',
+      context: 'classic-cache',
+      properties: { cache: 'true' }
+    },
+    {
+      name: 'Myelin, all direct',
+      connector: '4.13',
+      context: 'classic-all',
+      properties: { cache: 'true', allDirect: 'true' }
+    },
     {
       name: 'Myelin, local bus',
       connector: '4.13',
       context: 'classic-local',
-      properties: { localBus: 'true' }
+      properties: { ...tutorial, localBus: 'true' }
     }
   ]
   return compareSides(run, sides, commands)
@@ -71,7 +93,8 @@ async function compareSides(run: Run, sides: readonly Side[], commands = 60_000)
       sides.map(() => startDatabase),
       databases => {
         const starts = sides.map(({ context, properties }, i) => async () => {
-          if (context === undefined) return startAxonApplication(classPaths[i]!, databases[i]!)
+          if (context === undefined)
+            return startAxonApplication(classPaths[i]!, databases[i]!, undefined, properties)
           const all = { 'axon.axonserver.context': context, ...properties }
           return startAxonApplication(classPaths[i]!, databases[i]!, myelin, all)
         })
@@ -93,13 +116,13 @@ async function compareRows(
 ): Promise<void> {
   const subjects = sides.map((side, i) => ({ ...side, application: applications[i]! }))
   // This row comes first, while all stores have the same number of events. The properties concern only commands.
-  await run.compare(
-    `rebuild a projection of ${events.toLocaleString('en')} events`,
-    subjects
-      .filter(({ properties }) => properties === undefined)
-      .map(({ name, application }) => ({ name, measure: () => application.measure({ rebuild: true }) })),
-    { rounds: 5 }
-  )
+  const rebuilds = subjects
+    .filter(({ properties }) => properties === undefined)
+    .map(({ name, application }) => ({ name, measure: () => application.measure({ rebuild: true }) }))
+  if (rebuilds.length > 0)
+    await run.compare(`rebuild a projection of ${events.toLocaleString('en')} events`, rebuilds, {
+      rounds: 5
+    })
   for (const [title, row] of Object.entries(ROWS))
     await run.compare(
       title,

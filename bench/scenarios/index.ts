@@ -1,5 +1,5 @@
 import type { Benchmark } from '../measuring/run.js'
-import { axon4, axon5 } from './axon.js'
+import { axon4, axon4Cached, axon5 } from './axon.js'
 import { failover } from './failover.js'
 import { growth } from './growth.js'
 import { messagingNodes } from './messaging-nodes.js'
@@ -16,6 +16,7 @@ export const SCENARIOS = {
   'three-nodes': threeNodes,
   'axon-5': axon5,
   axon: axon4,
+  'axon-cached': axon4Cached,
   release: lastRelease,
   startup,
   neighbours,

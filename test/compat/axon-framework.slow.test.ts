@@ -9,6 +9,10 @@ import { ServerProcess } from '../support/server-process.js'
 import { shippedServer } from '../support/shipped-server.js'
 import { testDirectory } from '../support/test-directory.js'
 
+const MAIN = 'myelin.compat.framework.Main'
+/** XStream reads the private fields of the JDK's classes. */
+const XSTREAM_OPTIONS = ['util', 'net', 'lang'].map(name => `--add-opens=java.base/java.${name}=ALL-UNNAMED`)
+
 t.test(
   'an Axon Framework 4 application works unchanged, over TLS with a token that is limited to its own context',
   { skip: missingProgram('java', 'mvn') ?? false, timeout: 400_000 },
@@ -49,31 +53,43 @@ t.test(
       `-Dtoken=${await created.text()}`,
       `-DcertFile=${authority.file}`,
       `-Dmyelin=${myelin.join('\n')}`,
-      // XStream reads the private fields of the JDK's classes.
-      ...['util', 'net', 'lang'].map(name => `--add-opens=java.base/java.${name}=ALL-UNNAMED`)
+      ...XSTREAM_OPTIONS
     ]
-    const command = [
-      'java',
-      ...JAVA_OPTIONS,
-      ...settings,
-      '-cp',
-      classPath,
-      'myelin.compat.framework.Main',
-      server.address
-    ]
+    const command = ['java', ...JAVA_OPTIONS, ...settings, '-cp', classPath, MAIN, server.address]
     reportChecks(t, await run(command, { deadlineMs: 300_000 }), 19)
   }
 )
 
 t.test(
-  'the Java code in the guide to forgetting a person is the code that this application runs',
+  'it passes the same checks with the settings that its tutorial recommends',
+  { skip: missingProgram('java', 'mvn') ?? false, timeout: 400_000 },
   async t => {
-    const read = (path: string) => readFileSync(join(repository, path), 'utf8').replace(/^ +/gm, '')
-    const sources = ['Erased', 'Shredded', 'compat/framework/Erasures']
-      .map(name => read(`test/compat/java/framework/src/main/java/myelin/${name}.java`))
-      .join()
-    const samples = [...read('docs/how-to/forget-a-person.md').matchAll(/```java\n(.*?)```/gs)]
-    t.equal(samples.length, 2)
-    for (const part of samples.flatMap(([, code]) => code!.split('\n\n'))) t.ok(sources.includes(part), part)
+    const classPath = await javaProject('framework')
+    const server = await ServerProcess.start({ properties: { 'myelin.plugins': '+encryption' } })
+    t.teardown(async () => {
+      await server.stop()
+      await server.remove()
+    })
+    const myelin = [process.execPath, shippedServer(), '-S', server.url]
+    const settings = ['-Dtuned=true', `-Dmyelin=${myelin.join('\n')}`, ...XSTREAM_OPTIONS]
+    const command = ['java', ...JAVA_OPTIONS, ...settings, '-cp', classPath, MAIN, server.address]
+    reportChecks(t, await run(command, { deadlineMs: 300_000 }), 19)
   }
 )
+
+t.test('the Java code in the documentation is the code that this application runs', async t => {
+  const read = (path: string) => readFileSync(join(repository, path), 'utf8').replace(/^ +/gm, '')
+  const sources = [
+    'Erased',
+    'Shredded',
+    'compat/framework/Erasures',
+    'compat/framework/Main',
+    'compat/tuning/DirectCalls'
+  ]
+    .map(name => read(`test/compat/java/framework/src/main/java/myelin/${name}.java`))
+    .join()
+  const pages = ['how-to/forget-a-person', 'tutorials/axon-framework-4'].map(page => read(`docs/${page}.md`))
+  const samples = [...pages.join().matchAll(/```java\n(.*?)```/gs)]
+  t.equal(samples.length, 4)
+  for (const part of samples.flatMap(([, code]) => code!.split('\n\n'))) t.ok(sources.includes(part), part)
+})

@@ -8,13 +8,17 @@ import com.zaxxer.hikari.HikariDataSource;
 import java.sql.SQLException;
 import java.util.concurrent.TimeUnit;
 import java.util.function.IntConsumer;
+import myelin.compat.tuning.DirectCalls;
 import org.axonframework.axonserver.connector.AxonServerConfiguration;
+import org.axonframework.axonserver.connector.ManagedChannelCustomizer;
 import org.axonframework.axonserver.connector.command.AxonServerCommandBus;
 import org.axonframework.commandhandling.gateway.CommandGateway;
 import org.axonframework.commandhandling.gateway.DefaultCommandGateway;
+import org.axonframework.common.caching.WeakReferenceCache;
 import org.axonframework.common.jdbc.ConnectionProvider;
 import org.axonframework.common.jdbc.UnitOfWorkAwareConnectionProviderWrapper;
 import org.axonframework.common.transaction.NoTransactionManager;
+import org.axonframework.config.AggregateConfigurer;
 import org.axonframework.config.Configuration;
 import org.axonframework.config.Configurer;
 import org.axonframework.config.DefaultConfigurer;
@@ -84,6 +88,10 @@ record Setup(Configuration axon, CommandGateway gateway, Balances balances) impl
         var server = AxonServerConfiguration.builder().servers(address).context(context).componentName("bench").build();
         server.setCommandThreads(CALLERS_MAX);
         var configurer = DefaultConfigurer.defaultConfiguration().registerComponent(AxonServerConfiguration.class, c -> server);
+        if (Boolean.getBoolean("directCalls"))
+            configurer.registerComponent(ManagedChannelCustomizer.class, c -> channel -> channel.intercept(new DirectCalls()));
+        if (Boolean.getBoolean("allDirect"))
+            configurer.registerComponent(ManagedChannelCustomizer.class, c -> channel -> channel.directExecutor());
         // The default local bus has this interceptor, so without it, only the other side's events would have metadata.
         configurer.onInitialize(c -> c.onStart(
                 () -> c.commandBus().registerHandlerInterceptor(new CorrelationDataInterceptor<>(c.correlationDataProviders()))));
@@ -114,6 +122,8 @@ record Setup(Configuration axon, CommandGateway gateway, Balances balances) impl
                         c -> TrackingEventProcessorConfiguration.forSingleThreadedProcessing().andBatchSize(PROCESSOR_BATCH_EVENTS))
                 .registerTokenStore(c -> tokens)
                 .registerEventHandler(c -> balances);
-        return configurer.configureSerializer(c -> SERIALIZER).configureAggregate(Account.class).start();
+        var accounts = AggregateConfigurer.defaultConfiguration(Account.class);
+        if (Boolean.getBoolean("cache")) accounts.configureCache(c -> new WeakReferenceCache());
+        return configurer.configureSerializer(c -> SERIALIZER).configureAggregate(accounts).start();
     }
 }

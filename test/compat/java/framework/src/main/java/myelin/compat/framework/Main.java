@@ -14,10 +14,13 @@ import myelin.compat.framework.Api.CountItems;
 import myelin.compat.framework.Api.ListOrders;
 import myelin.compat.framework.Api.PlaceOrder;
 import myelin.compat.framework.Api.ShipOrder;
+import myelin.compat.tuning.DirectCalls;
 import org.axonframework.axonserver.connector.AxonServerConfiguration;
 import org.axonframework.axonserver.connector.AxonServerConnectionManager;
+import org.axonframework.axonserver.connector.ManagedChannelCustomizer;
 import org.axonframework.commandhandling.CommandExecutionException;
 import org.axonframework.commandhandling.gateway.CommandGateway;
+import org.axonframework.common.caching.WeakReferenceCache;
 import org.axonframework.config.AggregateConfigurer;
 import org.axonframework.config.Configuration;
 import org.axonframework.config.Configurer;
@@ -67,11 +70,12 @@ public final class Main {
             axonServer.setCertFile(System.getProperty("certFile"));
         }
         JacksonSerializer serializer = JacksonSerializer.builder().lenientDeserialization().build();
+        var orders = AggregateConfigurer.defaultConfiguration(Order.class)
+                .configureSnapshotTrigger(c -> new EventCountSnapshotTriggerDefinition(c.snapshotter(), 5));
         Configurer configurer = DefaultConfigurer.defaultConfiguration()
                 .registerComponent(AxonServerConfiguration.class, c -> axonServer)
                 .configureSerializer(c -> serializer)
-                .configureAggregate(AggregateConfigurer.defaultConfiguration(Order.class)
-                        .configureSnapshotTrigger(c -> new EventCountSnapshotTriggerDefinition(c.snapshotter(), 5)))
+                .configureAggregate(orders)
                 .registerComponent(DeadlineManager.class, c -> SimpleDeadlineManager.builder()
                         .scopeAwareProvider(new ConfigurationScopeAwareProvider(c)).build())
                 .registerEventHandler(c -> log)
@@ -81,6 +85,10 @@ public final class Main {
                 .registerSaga(ExpirySaga.class)
                 .usingPooledStreamingEventProcessors()
                 .registerTrackingEventProcessor("log"));
+        if (Boolean.getBoolean("tuned")) {
+            orders.configureCache(c -> new WeakReferenceCache());
+            configurer.registerComponent(ManagedChannelCustomizer.class, c -> channel -> channel.intercept(new DirectCalls()));
+        }
         return configurer;
     }
 
