@@ -116,7 +116,13 @@ function* readCache(eventStore: EventStore): Iterable<Measurement> {
 
 function* indexes({ indexMemory: { stats } }: EventStore): Iterable<Measurement> {
   const prefix = 'myelin.event.index'
-  yield gauge(`${prefix}.filter`, 'Memory used by aggregate Bloom filters', stats.filterBytes, {}, 'bytes')
+  yield gauge(
+    `${prefix}.filter`,
+    'Memory used by the Bloom filters that detect new aggregates and tags',
+    stats.filterBytes,
+    {},
+    'bytes'
+  )
   yield diagnostic(
     gauge(`${prefix}.filter.ready`, 'Contexts whose aggregate Bloom filter is complete', stats.filtersReady)
   )

@@ -1,7 +1,7 @@
 import t from 'tap'
 import type { TransactionScan } from '../../src/eventstore/core/append/transaction-scan.js'
 import { AggregateIndex, WRITTEN_INDEX_BYTES_MAX } from '../../src/eventstore/core/index/aggregate-index.js'
-import { BloomFilter } from '../../src/eventstore/core/index/bloom-filter.js'
+import { BloomFilter, bloomHashes } from '../../src/eventstore/core/index/bloom-filter.js'
 import { ExtentIndex, NO_TIMESTAMP } from '../../src/eventstore/core/index/extent-index.js'
 import { IndexMemory } from '../../src/eventstore/core/index/index-memory.js'
 import { writeIndexes } from '../../src/eventstore/core/index/stored-index.js'
@@ -47,7 +47,7 @@ t.test(
   'a Bloom filter contains every added id and few false positives, using at most 4 bytes per id',
   async t => {
     const filter = new BloomFilter()
-    const all = ids('order', 100_000)
+    const all = ids('order', 100_000).map(bloomHashes)
     const added = all.slice(0, 70_000)
     for (const id of added) filter.add(id, Number.POSITIVE_INFINITY)
     t.ok(added.every(id => filter.mayContain(id)))

@@ -31,6 +31,9 @@ export const CACHE_MUTANTS: readonly CacheMutant[] = [
     ['fromToken < store.firstToken()', 'false', 'that retention has deleted'],
     ['this.#expiry.schedule(HOLD_MS_MAX)', '', 'only for a moment']
   ]),
+  ...mutantsOf('src/eventstore/features/dcb/index/shared-term-filter', 'eventstore/dcb/tag-index.slow', [
+    ['for await (', 'table.sharedFilter = this.#terms; for await (', 'stays within its memory']
+  ]),
   ...mutantsOf('src/client/events/decision-run', ENTITY_CACHE, [
     ['generation: basis?.generation.id', 'generation: undefined', 'appends without reading'],
     ['cache.end(basis);', ';', 'an append names the generation'],

@@ -1,9 +1,12 @@
 import t from 'tap'
+import type { IndexFile } from '../../../src/eventstore/core/feature.js'
+import type { IndexMemoryOptions } from '../../../src/eventstore/core/index/index-memory.js'
 import { aggregateFeature, type ContextStore, dcbFeature } from '../../../src/eventstore/index.js'
 import { StorageFullError } from '../../../src/storage/index.js'
 import type { FaultyFileSystem } from '../../../src/storage/testing.js'
 import { eventually } from '../../plugins/grpc/fixture.js'
 import { appendRequest, sourceRequest } from '../../support/dcb-messages.js'
+import { deleteStep } from '../../support/store-calls.js'
 import { sourceEvents } from '../batches.js'
 import { event } from '../store-fixture.js'
 import { Member } from '../transfer-fixture.js'
@@ -163,7 +166,9 @@ t.test('a truncated SSTable is rebuilt', async t => {
   t.equal((await untilIndexIdle(member.store)).tables, 1)
   await member.close()
   const path = `${TABLES}/${(await fs.list(TABLES))[0]}`
-  for (const lostBytes of [1, fs.contentOf(path).length - 100]) {
+  // The loss of only the trailer matters once retention has deleted some of the table's events.
+  const trailerBytes = fs.contentOf(path).readUInt32BE(fs.contentOf(path).length - 4)
+  for (const lostBytes of [trailerBytes + 1, fs.contentOf(path).length - 100]) {
     fs.put(path, fs.contentOf(path).subarray(0, -lostBytes))
     member = await Member.open(options)
     t.equal(member.store.feature(dcbFeature).indexStats.tables, 0, `without its last ${lostBytes} bytes`)
@@ -189,21 +194,106 @@ t.test('the Bloom filters decide a condition on a new tag, but never hide an old
   const { store } = await Member.open(dcbDisk(undefined, LARGE))
   await fill(store, 2000)
   t.ok((await untilIndexIdle(store)).tables > 2)
-  const state = store.state.stateOf(dcbFeature)
-  const isDecided = (from: number, tokens: number[]) => {
-    const request = sourceRequest({ from, criteria: tokens.map(token => ({ tags: [ownTag(token)] })) })
-    return state.isDefinitelyMet(store.feature(dcbFeature).reads.decodeSelection(request), {
-      head: 0,
-      tagChanges: 0
-    })
-  }
-  t.ok(isDecided(0, [2000]))
-  t.ok(isDecided(1500, [3]), 'the tables before the marker do not count')
+  t.ok(isDecided(store, 0, [2000]))
+  t.ok(isDecided(store, 1500, [3]), 'the tables before the marker do not count')
   const stored = Array.from({ length: 2000 }, (_, token) => token)
   t.same(
-    stored.filter(token => isDecided(0, [token]) || isDecided(token, [2000, token])),
+    stored.filter(token => isDecided(store, 0, [token]) || isDecided(store, token, [2000, token])),
     []
   )
   const many = stored.slice(0, 200).map(token => 2000 + token)
-  t.notOk(isDecided(0, many), 'large criteria are left to a search, which can pause')
+  t.notOk(isDecided(store, 0, many), 'large criteria are left to a search, which can pause')
+})
+
+function isDecided(store: ContextStore, from: number, tokens: number[]): boolean {
+  const request = sourceRequest({ from, criteria: tokens.map(token => ({ tags: [ownTag(token)] })) })
+  const condition = store.feature(dcbFeature).reads.decodeSelection(request)
+  return store.state.stateOf(dcbFeature).isDefinitelyMet(condition, { head: 0, tagChanges: 0 })
+}
+
+/** Opens a store with 2,000 events whose tables have no filters, as if each had over a million terms. */
+async function openUnfiltered(index: IndexMemoryOptions): Promise<Member> {
+  const options = dcbDisk(undefined, { ...LARGE, index })
+  const fs = options.fs as FaultyFileSystem
+  const member = await Member.open(options)
+  await fill(member.store, 2000)
+  await untilIndexIdle(member.store)
+  await member.close()
+  for (const name of await fs.list(TABLES)) {
+    const blocks = fs.contentOf(`${TABLES}/${name}`).subarray(0, 4096 * Number(name.split('-')[3]))
+    fs.put(`${TABLES}/${name}`, Buffer.concat([blocks, Buffer.alloc(8)]))
+  }
+  const reopened = await Member.open(options)
+  await untilIndexIdle(reopened.store)
+  return reopened
+}
+
+const searchFor = (store: ContextStore, token: number) =>
+  source(store, { from: 0, criteria: [{ tags: [ownTag(token)] }] })
+
+t.test('tables that are too large for a filter share one, once searches have read them often', async t => {
+  const member = await openUnfiltered({ missesBeforeFilter: 3 })
+  const { store } = member
+  const { stats } = member.eventStore.indexMemory
+  for (const token of [2000, 2001]) await searchFor(store, token)
+  await untilIndexIdle(store)
+  t.same([stats.filterBytes, isDecided(store, 0, [2000])], [0, false])
+  await searchFor(store, 2002)
+  const stored = Array.from({ length: 2000 }, (_, token) => token)
+  await untilIndexIdle(store)
+  t.ok(isDecided(store, 0, [2000]))
+  t.same(
+    stored.filter(token => isDecided(store, 0, [token])),
+    []
+  )
+  await fill(store, 2000)
+  await member.checkpoint()
+  await untilIndexIdle(store)
+  t.ok(isDecided(store, 0, [4000]), 'after a compaction')
+  t.ok(await findsAll(store))
+  await member.close()
+  t.equal(stats.filterBytes, 0)
+})
+
+t.test('the shared filter stays within its memory, and the remaining tables are searched', async t => {
+  const { store, eventStore } = await openUnfiltered({ missesBeforeFilter: 1, filterBytesMax: 2048 })
+  await searchFor(store, 2000)
+  await untilIndexIdle(store)
+  t.equal(eventStore.indexMemory.stats.filterBytes, 2048)
+  t.notOk(isDecided(store, 0, [2000]))
+  t.ok(await findsAll(store))
+})
+
+t.test('a backup gets the whole file of each table, with its filter', async t => {
+  const options = dcbDisk(undefined, LARGE)
+  const { store } = await Member.open(options)
+  await fill(store, 600)
+  await untilIndexIdle(store)
+  const [{ name, bytes }] = store.state.indexFiles(600) as [IndexFile]
+  t.equal(bytes, (options.fs as FaultyFileSystem).contentOf(`/events/default/${name}`).length)
+})
+
+t.test('the tables survive a restart after retention has deleted a part of the first', async t => {
+  const options = dcbDisk(undefined, LARGE)
+  const fs = options.fs as FaultyFileSystem
+  let member = await Member.open(options)
+  member.machine.useFeatureVersion!(member.machine.featureVersionMax!)
+  await fill(member.store, 5000)
+  await member.checkpoint()
+  await untilIndexIdle(member.store)
+  const firstToken = member.store.state.segments.sealed()[1]!.segment
+  while (member.store.firstToken() < firstToken) await deleteStep(member.store, firstToken)
+  await member.checkpoint()
+  const { tables } = await untilIndexIdle(member.store)
+  const path = `${TABLES}/${(await fs.list(TABLES)).find(name => name.startsWith('0-'))}`
+  const reopen = async (fault = () => {}) => {
+    await member.close()
+    fault()
+    member = await Member.open(options)
+    const opened = member.store.feature(dcbFeature).indexStats.tables
+    t.equal((await source(member.store, { ...ODD, from: firstToken })).length, (5000 - firstToken) / 2)
+    return opened
+  }
+  t.equal(await reopen(), tables)
+  t.equal(await reopen(() => fs.put(path, fs.contentOf(path).subarray(0, -1))), 0, 'a damaged trailer')
 })

@@ -1,5 +1,5 @@
 import type { Logger } from '../../../kernel/index.js'
-import { BloomFilter } from './bloom-filter.js'
+import { BloomFilter, bloomHashes } from './bloom-filter.js'
 import type { IndexMemory } from './index-memory.js'
 
 export interface AggregateFilterOptions {
@@ -28,7 +28,7 @@ export class AggregateFilter {
 
   /** Returns true if the aggregate definitely does not exist. Always returns false until the filter is complete. */
   isDefinitelyAbsent(aggregateId: string): boolean {
-    return this.#state === 'ready' && !this.#ids.mayContain(aggregateId)
+    return this.#state === 'ready' && !this.#ids.mayContain(bloomHashes(aggregateId))
   }
 
   /** Adds an aggregate. Must be called whenever an aggregate gets its first event. */
@@ -36,7 +36,7 @@ export class AggregateFilter {
     if (this.#state === 'waiting' || this.#state === 'closed') return
     const { stats, filterBytesMax } = this.options.indexMemory
     const bytesBefore = this.#ids.bytes
-    const isAdded = this.#ids.add(aggregateId, filterBytesMax - stats.filterBytes)
+    const isAdded = this.#ids.add(bloomHashes(aggregateId), filterBytesMax - stats.filterBytes)
     stats.filterBytes += this.#ids.bytes - bytesBefore
     if (isAdded) return
     this.#disable(

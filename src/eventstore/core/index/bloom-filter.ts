@@ -18,31 +18,29 @@ export class BloomFilter {
   /** Number of ids that still fit in the newest layer. */
   #freeCapacity = 0
 
+  constructor(private readonly firstLayerBytes = LAYER_BYTES_MIN) {}
+
   get bytes(): number {
     return this.#bytes
   }
 
-  mayContain(id: string): boolean {
-    return this.#mayContain(bloomHashes(id))
+  mayContain(id: Hashes): boolean {
+    for (const layer of this.#layers) if (hasAllBits(layer, id)) return true
+    return false
   }
 
   /** Adds an id, growing the filter by at most `freeBytes`. Returns false, without adding the id, if more memory would be needed. */
-  add(id: string, freeBytes: number): boolean {
-    const hashes = bloomHashes(id)
-    if (this.#mayContain(hashes)) return true
+  add(id: Hashes, freeBytes: number): boolean {
+    if (this.mayContain(id)) return true
     if (this.#freeCapacity === 0 && !this.#grow(freeBytes)) return false
-    setBits(this.#layers.at(-1)!, hashes)
+    setBits(this.#layers.at(-1)!, id)
     this.#freeCapacity--
     return true
   }
 
-  #mayContain(hashes: Hashes): boolean {
-    return this.#layers.some(layer => hasAllBits(layer, hashes))
-  }
-
   #grow(freeBytes: number): boolean {
     if (freeBytes < LAYER_BYTES_MIN) return false
-    const bytes = Math.min(Math.max(this.#bytes, LAYER_BYTES_MIN), LAYER_BYTES_MAX, freeBytes)
+    const bytes = Math.min(Math.max(this.#bytes, this.firstLayerBytes), LAYER_BYTES_MAX, freeBytes)
     this.#layers.push(new Uint8Array(bytes))
     this.#bytes += bytes
     this.#freeCapacity = Math.floor(bytes / BYTES_PER_ID)
@@ -51,7 +49,7 @@ export class BloomFilter {
 }
 
 /** All probes are derived from two hashes (Kirsch and Mitzenmacher, Less Hashing, Same Performance, 2006). */
-interface Hashes {
+export interface Hashes {
   readonly first: number
   readonly step: number
 }

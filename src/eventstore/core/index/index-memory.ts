@@ -4,11 +4,11 @@ import { CacheBudget } from '../../../storage/index.js'
 const CONCURRENT_SEARCHES_MAX = 128
 
 export interface IndexMemoryOptions {
-  /** Total size of all aggregate filters, in bytes (myelin.event.aggregate-filter-size). Defaults to 64 MiB. */
+  /** Total size of the filters of aggregates and of tags, in bytes (myelin.event.aggregate-filter-size). Defaults to 64 MiB. */
   readonly filterBytesMax?: number
   /** Node-wide capacity, in aggregates, of the caches of highest sequence numbers and snapshot status. Defaults to 400,000. */
   readonly cachedAggregatesMax?: number
-  /** A context builds its filter after this many state store lookups for nonexistent aggregates. Defaults to 256. */
+  /** A context builds its filter after this many state store lookups for nonexistent aggregates, or searches of unfiltered tag tables. Defaults to 256. */
   readonly missesBeforeFilter?: number
 }
 

@@ -245,7 +245,7 @@ export const MYELIN_PROPERTIES = [
     dataSize(
       '.event.aggregate-filter-size',
       '64MB',
-      'Maximum memory for the Bloom filters that detect new aggregates, shared by all contexts. Each aggregate takes 2 to 4 bytes. `0` disables the filters.',
+      'Maximum memory for the Bloom filters that detect new aggregates and tags, shared by all contexts. Each takes 2 to 4 bytes. `0` disables the filters.',
       { min: 0 }
     ),
     dataSize(

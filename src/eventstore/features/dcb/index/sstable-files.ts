@@ -3,8 +3,10 @@ import { crc32 } from 'node:zlib'
 import { type Limiter, reasonOf } from '../../../../kernel/index.js'
 import {
   type EventSegments,
+  type OpenFile,
   type SegmentDirectory,
-  StorageCorruptionError
+  StorageCorruptionError,
+  withFile
 } from '../../../../storage/index.js'
 import type { ContextOptions } from '../../../core/event-store-options.js'
 import type { TimeSlicer } from '../../../core/pacing/time-slicer.js'
@@ -19,6 +21,9 @@ const DIRECTORY_NAME = /^tags(?:-([1-9]\d*))?$/
 /** Matches a table's file name: first token, next token, level, block count, and the checksum of the last event. */
 const TABLE_NAME = /^(\d+)-(\d+)-(\d+)-(\d+)-(\d+)\.tags$/
 const TEMPORARY_SUFFIX = '.unfinished'
+const TRAILER_LENGTH_BYTES = 4
+/** Enough for a table that spans more than 50,000 segments. */
+const TRAILER_BYTES_MAX = 1024 * 1024
 
 interface TableName extends SSTableRange {
   readonly name: string
@@ -41,7 +46,7 @@ export class SSTableFiles {
   }
 
   /**
-   * Opens a gapless sequence of tables, starting at the first token. Each table must match the event files. If tables overlap, the largest
+   * Opens a gapless sequence of tables, starting with one that has the first token. Each table must match the event files. If tables overlap, the largest
    * is chosen. All other tables are deleted.
    */
   async openAll(): Promise<SSTable[]> {
@@ -53,7 +58,10 @@ export class SSTableFiles {
     const tables: SSTable[] = []
     for (const candidate of found) {
       const expected = tables.at(-1)?.nextToken ?? this.segments.firstToken
-      if (candidate.firstToken !== expected || candidate.nextToken > this.segments.nextToken) continue
+      const { firstToken, nextToken } = candidate
+      const isNext =
+        tables.length === 0 ? firstToken <= expected && expected < nextToken : firstToken === expected
+      if (!isNext || nextToken > this.segments.nextToken) continue
       const table = await this.#openIfUsable(candidate)
       if (table !== undefined) tables.push(table)
     }
@@ -73,13 +81,14 @@ export class SSTableFiles {
     const stem = `${range.firstToken}-${range.nextToken}-${range.level}`
     const temporaryPath = join(this.#directory, stem + TEMPORARY_SUFFIX)
     const lastCrc = await this.#lastCrc(range)
-    const seed = this.#seed(range, lastCrc)
+    const layout = this.#layoutOf(range)
+    const seed = seedOf(range, lastCrc, layout)
     await fs.createDirectory(this.#directory)
     try {
       const file = await fs.open(temporaryPath, 'create')
       const writer = new SSTableWriter(file, seed, slicer)
       const blocks = await fill(writer)
-        .then(() => writer.finish())
+        .then(() => writer.finish(encodeLayout(layout)))
         .finally(() => file.close())
       const name = `${stem}-${blocks}-${lastCrc}.tags`
       await fs.rename(temporaryPath, join(this.#directory, name))
@@ -108,7 +117,7 @@ export class SSTableFiles {
             if (error instanceof StorageCorruptionError) return table.lastCrc
             throw error
           })
-      return await this.#open(table, this.#seed(table, lastCrc))
+      return await this.#open(table, seedOf(table, lastCrc, await this.#originalLayoutOf(table)))
     } catch (error) {
       if (!(error instanceof UnusableTableError)) throw error
       this.options.log.warn(
@@ -123,31 +132,67 @@ export class SSTableFiles {
     const { fs, cache } = this.options
     const file = await fs.open(join(this.#directory, table.name), 'read')
     try {
-      return await SSTable.open({ ...table, file, seed, cache, diskReads: this.#diskReads })
+      return await SSTable.open({
+        ...table,
+        file,
+        fileBytes: await file.size(),
+        seed,
+        cache,
+        diskReads: this.#diskReads
+      })
     } catch (error) {
       await file.close()
       throw error
     }
   }
 
-  /**
-   * Derives the checksum seed that ties a table to its event files. The seed includes the first token of each file, because offsets differ
-   * in files from a peer with a different segment size. It also includes the table's last event, because a backup may hold different
-   * events.
-   */
-  #seed({ firstToken, nextToken }: SSTableRange, lastCrc: number): number {
-    const inputs = [FORMAT, firstToken, nextToken, lastCrc]
+  /** Returns the first token of each segment that has undeleted events of a table. */
+  #layoutOf({ firstToken, nextToken }: SSTableRange): number[] {
+    const layout: number[] = []
     for (let token = Math.max(firstToken, this.segments.firstToken); token < nextToken;) {
       const segment = this.segments.segmentOf(token)
-      inputs.push(segment.firstToken)
+      layout.push(segment.firstToken)
       token = segment.nextToken
     }
-    return crc32(inputs.join())
+    return layout
+  }
+
+  /** Adds the segments that retention has deleted since the table was written. Only its trailer still knows them. */
+  async #originalLayoutOf(table: TableName): Promise<number[]> {
+    const layout = this.#layoutOf(table)
+    if (table.firstToken >= this.segments.firstToken) return layout
+    const stored = await withFile(this.options.fs, join(this.#directory, table.name), 'read', readLayout)
+    return [...stored.filter(token => token < layout[0]!), ...layout]
   }
 
   async #lastCrc({ nextToken }: SSTableRange): Promise<number> {
     return crc32(await readEventAt(this.segments, nextToken - 1))
   }
+}
+
+/**
+ * Derives the checksum seed that ties a table to its event files. The seed includes the first token of each file, because offsets differ
+ * in files from a peer with a different segment size. It also includes the table's last event, because a backup may hold different events.
+ */
+function seedOf({ firstToken, nextToken }: SSTableRange, lastCrc: number, layout: readonly number[]): number {
+  return crc32([FORMAT, firstToken, nextToken, lastCrc, ...layout].join())
+}
+
+/** Returns a table's trailer: the tokens as text, separated by commas, and then `u32 length`. */
+function encodeLayout(layout: readonly number[]): Buffer {
+  const trailer = Buffer.from(`${layout}${' '.repeat(TRAILER_LENGTH_BYTES)}`, 'latin1')
+  trailer.writeUInt32BE(trailer.length, trailer.length - TRAILER_LENGTH_BYTES)
+  return trailer
+}
+
+/** The trailer needs no checksum, because a wrong result gives a wrong seed. That is also the case for a table of 0.5, which has none. */
+async function readLayout(file: OpenFile): Promise<number[]> {
+  const size = await file.size()
+  const end = Buffer.alloc(Math.min(size, TRAILER_BYTES_MAX))
+  if (end.length < TRAILER_LENGTH_BYTES) return []
+  await file.read(end, size - end.length)
+  const length = end.readUInt32BE(end.length - TRAILER_LENGTH_BYTES)
+  return end.subarray(-length, -TRAILER_LENGTH_BYTES).toString('latin1').split(',').map(Number)
 }
 
 /** Returns the index versions that have a directory on disk. */

@@ -54,11 +54,11 @@ export class SSTableWriter {
     }
   }
 
-  /** Writes the remaining blocks, the Bloom filter and the root, and fsyncs the file. Returns the number of blocks. */
-  async finish(): Promise<number> {
+  /** Writes the remaining blocks, the Bloom filter, the `trailer` and the root, and fsyncs the file. Returns the number of blocks. */
+  async finish(trailer: Buffer): Promise<number> {
     for (let height = 0; height < this.#open.length - 1; height++) this.#closeBlock(height)
     await this.#write()
-    await this.file.write(this.#filter.encode(this.seed), this.#nextBlock * BLOCK_BYTES)
+    await this.file.write([...this.#filter.encode(this.seed), trailer], this.#nextBlock * BLOCK_BYTES)
     const root = this.#open.at(-1)!
     root.seal(this.seed + ROOT_BLOCK)
     await this.file.write([root.bytes], ROOT_BLOCK * BLOCK_BYTES)

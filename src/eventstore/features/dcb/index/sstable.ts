@@ -6,11 +6,12 @@ import {
   type JobFile,
   type OpenFile
 } from '../../../../storage/index.js'
+import type { BloomFilter } from '../../../core/index/bloom-filter.js'
 import { WorkCost } from '../../../core/pacing/time-slicer.js'
 import type { Term } from '../../../core/tags/terms.js'
 import type { IndexTable } from './posting-list.js'
 import { BLOCK_BYTES, ROOT_BLOCK, type SSTableBlock, verifyBlock } from './sstable-block.js'
-import { TermBloomFilter } from './term-bloom-filter.js'
+import { hashesOf, TermBloomFilter } from './term-bloom-filter.js'
 
 const BLOCKS_PER_READ = 64
 const BLOCKS_PER_CHECK = 16
@@ -26,6 +27,8 @@ export interface SSTableRange {
 export interface SSTableOptions extends SSTableRange {
   readonly file: OpenFile
   readonly blocks: number
+  /** Includes what follows the blocks. */
+  readonly fileBytes: number
   /** Each block's checksum is seeded with this value plus the block number. */
   readonly seed: number
   readonly cache: CachePartition
@@ -50,6 +53,8 @@ export class SSTable implements IndexTable, JobFile, SSTableRange {
   readonly nextToken: number
   readonly level: number
   filter!: TermBloomFilter
+  /** Set once the `SharedTermFilter` has all terms of this table. */
+  sharedFilter: BloomFilter | undefined
   readonly cacheId: number
   readonly #reads = new InFlightTracker()
   #root!: SSTableBlock
@@ -93,8 +98,17 @@ export class SSTable implements IndexTable, JobFile, SSTableRange {
     return this.options.blocks * BLOCK_BYTES
   }
 
+  get fileBytes(): number {
+    return this.options.fileBytes
+  }
+
+  /** Without a filter, every search has to read the table. */
+  get hasFilter(): boolean {
+    return this.filter.bytes > 0 || this.sharedFilter !== undefined
+  }
+
   mayContain(term: Term): boolean {
-    return this.filter.mayContain(term)
+    return this.sharedFilter?.mayContain(hashesOf(term)) ?? this.filter.mayContain(term)
   }
 
   /** Keeps the file open until the job has finished. */

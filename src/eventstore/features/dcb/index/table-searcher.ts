@@ -34,7 +34,9 @@ export class TableSearcher {
   constructor(
     private readonly resources: Pick<ReadResources, 'readScheduler' | 'cache'>,
     private readonly segments: EventSegments,
-    private readonly currentTables: () => readonly SSTable[]
+    private readonly currentTables: () => readonly SSTable[],
+    /** Called for each search that includes a table without a filter. */
+    private readonly onUnfiltered: () => void
   ) {
     this.#owner = resources.readScheduler.newOwner()
   }
@@ -54,6 +56,7 @@ export class TableSearcher {
     const query = this.#plan(criteria, range, slicer, isShort ? TABLES_PER_JOB_MAX : 1)
     if (slicer.isSpent) await slicer.pause()
     if (query.tables.length === 0) return { found: [], next: query.end }
+    if (!query.tables.every(table => table.hasFilter)) this.onUnfiltered()
     const ranges = prefetches && cache.shared.bytesMax > 0 ? query.tables : []
     const page =
       isShort &&

@@ -16,6 +16,7 @@ import { type Criteria, matchesCriteria, termCount } from '../../../core/tags/cr
 import { MatchCache } from './match-cache.js'
 import { Memtable } from './memtable.js'
 import type { IndexTable } from './posting-list.js'
+import { SharedTermFilter } from './shared-term-filter.js'
 import { type SSTable, UnusableTableError } from './sstable.js'
 import { SSTableFiles } from './sstable-files.js'
 import { TableSearcher } from './table-searcher.js'
@@ -23,7 +24,8 @@ import { TableSearcher } from './table-searcher.js'
 /** Maximum number of full memtables waiting to be flushed. At this limit, indexing of new events is postponed. */
 const IMMUTABLE_MEMTABLES_MAX = 2
 const TABLES_PER_COMPACTION = 8
-const TABLE_BYTES_MAX = 1024 * 1024 * 1024
+/** A cold search reads a block of each large table, so there should be few. `cacheKey` can number the blocks of 4 GiB. */
+const TABLE_BYTES_MAX = 3 * 1024 * 1024 * 1024
 /** `rulesOut` cannot pause, so it gives up on criteria that would need more lookups than this. */
 const QUICK_LOOKUPS_MAX = 512
 const EVENTS_PER_STEP = 256
@@ -77,6 +79,7 @@ export class TagIndex {
   #durableToken: number
   #isOpen = false
   readonly #files: SSTableFiles
+  readonly #sharedFilter: SharedTermFilter
   readonly #tasks: readonly BackgroundTask[]
   readonly #cancellation = { cancelled: false }
   readonly #catchUpSlicer: TimeSlicer
@@ -88,11 +91,21 @@ export class TagIndex {
   ) {
     this.#catchUpSlicer = this.#createSlicer()
     this.#files = new SSTableFiles(options, segments, indexVersion.version)
-    this.tableSearcher = new TableSearcher(options, segments, () => this.#tables)
+    this.#sharedFilter = new SharedTermFilter(options)
+    this.tableSearcher = new TableSearcher(
+      options,
+      segments,
+      () => this.#tables,
+      () => this.#searchedUnfiltered()
+    )
     this.matchCache = new MatchCache(options.cache)
     this.#active = new Memtable(segments.firstToken)
     this.#durableToken = segments.nextToken
-    const steps = [() => this.#nextCatchUp(), () => this.#nextFlush(), () => this.#nextCompaction()]
+    const steps = [
+      () => this.#nextCatchUp(),
+      () => this.#nextFlush(),
+      () => this.#nextFiltering() ?? this.#nextCompaction()
+    ]
     this.#tasks = steps.map(
       step => new BackgroundTask({ clock: options.clock, step, onError: error => this.#failed(error) })
     )
@@ -205,7 +218,10 @@ export class TagIndex {
   filesBefore(token: number): IndexFile[] {
     return this.#tables
       .filter(({ nextToken }) => nextToken <= token)
-      .map(({ path, bytes }) => ({ name: `${basename(dirname(path))}/${basename(path)}`, bytes }))
+      .map(({ path, fileBytes }) => ({
+        name: `${basename(dirname(path))}/${basename(path)}`,
+        bytes: fileBytes
+      }))
   }
 
   /** Verifies the checksums of all tables, and rebuilds the corrupt ones. */
@@ -231,6 +247,7 @@ export class TagIndex {
   async close(): Promise<void> {
     this.#cancellation.cancelled = true
     await Promise.all([this.indexing, ...this.#tasks.map(task => task.stop())])
+    this.#sharedFilter.close()
     const tables = [...this.#tables.splice(0), ...this.#obsolete.splice(0)]
     this.#active = new Memtable(this.segments.firstToken)
     for (const table of tables) await table.close()
@@ -334,6 +351,16 @@ export class TagIndex {
     this.#immutable.shift()
     this.#tables.push(table)
     this.#wake()
+  }
+
+  #searchedUnfiltered(): void {
+    this.#sharedFilter.recordSearch()
+    if (this.#sharedFilter.isWanted) this.#wake()
+  }
+
+  #nextFiltering(): Promise<void> | undefined {
+    const table = this.#sharedFilter.isWanted ? this.#tables.find(({ hasFilter }) => !hasFilter) : undefined
+    return table && this.#sharedFilter.add(table, this.#createSlicer())
   }
 
   #nextCompaction(): Promise<void> | undefined {

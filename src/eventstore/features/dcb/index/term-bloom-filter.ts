@@ -1,10 +1,16 @@
 import { crc32 } from 'node:zlib'
 import type { OpenFile } from '../../../../storage/index.js'
-import { bloomHashes, bloomHashesOfBytes, hasAllBits, setBits } from '../../../core/index/bloom-filter.js'
+import {
+  bloomHashes,
+  bloomHashesOfBytes,
+  type Hashes,
+  hasAllBits,
+  setBits
+} from '../../../core/index/bloom-filter.js'
 import type { Term, TermBytes } from '../../../core/tags/terms.js'
 
 const BYTES_PER_TERM = 2
-/** Maximum size of a filter, since every open table keeps its filter in memory. A table with more terms than this gets no filter. */
+/** Maximum size of a filter, since every open table keeps its filter in memory. A table with more terms than this uses the `SharedTermFilter`. */
 const BYTES_MAX = 1024 * 1024
 /** On disk, the filter follows the last block: `u32 checksum, u32 length`, then the bits. */
 const HEADER_BYTES = 8
@@ -66,7 +72,7 @@ export class TermBloomFilter {
 let lastHashed = { term: '', hashes: bloomHashes('') }
 
 /** Most searches have one term, and test it against the filter of each table in turn. */
-function hashesOf(term: Term) {
+export function hashesOf(term: Term): Hashes {
   if (term !== lastHashed.term) lastHashed = { term, hashes: bloomHashes(term) }
   return lastHashed.hashes
 }
