@@ -9,18 +9,22 @@ import { RelayChannel } from './relay.js'
 
 const send = (message: FromEraser) => process.send!(message)
 const channel = new RelayChannel(send)
-const client = createClient(channel, { name: 'erase', causation: false, tracing: false })
-/** The node ends a request by killing the process. */
-const { signal } = new AbortController()
 const hold = (bytes: number) => send({ kind: 'hold', bytes })
 
 async function erase(request: Buffer): Promise<FromEraser> {
+  const client = createClient(channel, { name: 'erase', causation: false, tracing: false })
+  const ended = new AbortController()
+  const { signal } = ended
   try {
     const response = await eraseDeclared(decodeMessage(EraseRequest, request), { client, hold, signal })
     return { kind: 'done', response: encodeMessage(EraseResponse, response) }
   } catch (error) {
     const code = error instanceof ServerError || error instanceof MyelinError ? error.code : ''
     return { kind: 'failed', error: error as Error, code: isErrorCode(code) ? code : undefined }
+  } finally {
+    // When one of several concurrent steps fails, the others go on. The node would relay their calls to the context of the next request.
+    ended.abort()
+    await client.close()
   }
 }
 

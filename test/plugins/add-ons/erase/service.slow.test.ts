@@ -2,7 +2,14 @@ import assert from 'node:assert/strict'
 import t, { type Test } from 'tap'
 import { z } from 'zod'
 import { connect } from '../../../../src/client/entry.js'
-import { defineEvent, defineProjection, defineState, Erased, rpcs } from '../../../../src/client/index.js'
+import {
+  defineEvent,
+  defineProjection,
+  defineState,
+  Erased,
+  MyelinError,
+  rpcs
+} from '../../../../src/client/index.js'
 import { type Client, Clients } from '../../../../src/local-client/index.js'
 import { TransformationState } from '../../../../src/wire/generated/event.js'
 import { ServerError } from '../../../../src/wire/index.js'
@@ -315,6 +322,26 @@ t.test('an application erases by its definitions', async t => {
       await collect(client.call(service.CancelTransformation, [other!]))
       await start('myelin erase: 1 events, tokens 0a (for an application)')
       t.hasStrict(await events.erase({ patient: 'fay' }, ALL), { count: 1 })
+    }
+  )
+
+  await t.test(
+    'a failed erasure makes no call in the next one, which may be for another context',
+    async t => {
+      const { marker } = await events.append([contact('lee'), ...Array(16).fill(contact('kim'))])
+      for (const i of range(16))
+        await events.saveSnapshot({
+          type: 'Patient',
+          aggregate: { type: 'patient', id: 'kim', sequence: marker! - 1 - i }
+        })
+      const requests: number[] = []
+      // One snapshot is refused while the others wait to be retried.
+      beforeCall(t, rpcs.EventStore.AppendSnapshot, request => {
+        throw new MyelinError(requests.push(request) === 80 ? 'AXONIQ-1001' : 'AXONIQ-2100', 'refused')
+      })
+      await t.rejects(events.erase({ patient: 'kim' }, ALL), { code: 'AXONIQ-1001' })
+      t.hasStrict(await events.erase({ patient: 'lee' }, ALL), { count: 1 })
+      t.strictSame([...new Set(requests)], [2])
     }
   )
 
