@@ -95,7 +95,7 @@ function* readCache(eventStore: EventStore): Iterable<Measurement> {
   yield gauge(`${prefix}.used`, 'Memory used by the read cache', stats.bytes, {}, 'bytes')
   yield gauge(
     `${prefix}.limit`,
-    'Capacity of the read cache (myelin.event.read-cache-size)',
+    'Size to which the read cache may grow (myelin.event.read-cache-size)',
     bytesMax,
     {},
     'bytes'
