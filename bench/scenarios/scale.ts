@@ -4,19 +4,27 @@ import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { shippedServer } from '../../test/support/shipped-server.js'
-import { timed } from '../measuring/load.js'
+import { closedLoop, timed } from '../measuring/load.js'
 import { type Metric, quantile, ratioOf, type Series } from '../measuring/rounds.js'
 import type { Run } from '../measuring/run.js'
-import { residentMegabytes } from '../measuring/usage.js'
+import { CpuMeter, residentMegabytes } from '../measuring/usage.js'
 import { Myelin } from '../systems/myelin.js'
 import { addNode, backUp, scrubAll } from '../systems/myelin-operations.js'
 import { type ConnectOptions, contextOf, withSystems } from '../systems/system.js'
-import { compareSystems, EVENTS_PER_ENTITY, fill, replayOf, WORKLOADS, type Workload } from '../workloads.js'
+import {
+  compareSystems,
+  EVENTS_PER_ENTITY,
+  fill,
+  openLoad,
+  replayOf,
+  WORKLOADS,
+  type Workload
+} from '../workloads.js'
 
 const SMALL_EVENTS = 1_000_000
 const RATIO_MAX = 1.3
-/** Time for the checkpoints and index merges that follow the filling. */
-const QUIESCE_MS = 30_000
+/** A server has finished its background work if it uses less than this share of a core during a window. */
+const IDLE = { share: 0.05, windowMs: 2000 }
 /** The default rate would be all that a scrub's time shows. */
 const PROPERTIES = { 'myelin.scrub.rate-max': '1GB' }
 const exec = promisify(execFile)
@@ -63,7 +71,27 @@ async function fillStores({ run, options, systems, sizes, titleOf }: Stores): Pr
     series.push({ name: system.name, samples: [sample] })
   }
   run.record(titleOf('the last 30% of the filling, and the size on disk'), series)
-  await delay(QUIESCE_MS)
+  await Promise.all(systems.map(untilIdle))
+}
+
+/** Waits for checkpoints, merges of the index, and the building of filters. Resolves with the time that they took, to within a window. */
+async function untilIdle({ pids }: Myelin): Promise<number> {
+  for (let elapsedMs = 0; ; elapsedMs += IDLE.windowMs) {
+    const meter = new CpuMeter(pids)
+    await delay(IDLE.windowMs)
+    if (meter.read().all < IDLE.share * 1000 * IDLE.windowMs) return elapsedMs
+  }
+}
+
+/** After a start, the first new entities make a context build its Bloom filter. Until then, each of them costs a search. */
+async function buildFilters({ run, options, systems, titleOf }: Stores): Promise<void> {
+  const series: Series[] = []
+  for (const system of systems) {
+    const load = (await openLoad(system, { ...WORKLOADS['append-64'], ...options }))!
+    const sample = await closedLoop(load, 2).finally(() => load.close())
+    series.push({ name: system.name, samples: [{ ...sample, elapsedMs: 2000 + (await untilIdle(system)) }] })
+  }
+  run.record(titleOf('the first appends after a start, and the time until the filter is built'), series)
 }
 
 async function compareRestarts(stores: Stores): Promise<void> {
@@ -78,7 +106,8 @@ async function compareRestarts(stores: Stores): Promise<void> {
   check(run, await run.compare(titleOf('start after kill -9'), restarts, { warmUpSeconds: 0 }), 'elapsedMs')
 }
 
-async function compareCalls({ run, options, systems, titleOf }: Stores): Promise<void> {
+async function compareCalls(stores: Stores): Promise<void> {
+  const { run, options, systems, titleOf } = stores
   const compare = (workload: Workload, warmUpSeconds: number) =>
     compareSystems(
       run,
@@ -91,9 +120,10 @@ async function compareCalls({ run, options, systems, titleOf }: Stores): Promise
       titleOf(title),
       systems.map(({ name, pids }) => ({ name, samples: [{ megabytes: residentMegabytes(pids) }] }))
     )
+  await Promise.all(systems.map(untilIdle))
   check(run, await compare({ ...WORKLOADS.replay, ...replayOf(SMALL_EVENTS) }, 2), 'perSecond')
-  // A classic context builds its aggregate filter during the first appends.
-  check(run, await compare(WORKLOADS['append-64'], options.classic ? 60 : 5), 'perSecond')
+  await buildFilters(stores)
+  check(run, await compare(WORKLOADS['append-64'], 5), 'perSecond')
   check(run, await compare(WORKLOADS['append-1'], 5), 'perSecond')
   check(run, recordMemory('resident memory'), 'megabytes')
   // These have no limit, because only the small store fits in memory.

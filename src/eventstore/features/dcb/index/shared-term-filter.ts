@@ -37,7 +37,8 @@ export class SharedTermFilter {
   async add(table: SSTable, slicer: TimeSlicer): Promise<void> {
     for await (const leaf of table.leaves()) {
       if (!this.#addLeaf(leaf)) return this.#stopGrowing()
-      if (slicer.spend(WorkCost.block + WorkCost.term * leaf.count)) await slicer.pause()
+      // Each term misses the processor's cache several times, and so costs about half as much as an event.
+      if (slicer.spend(WorkCost.block + (WorkCost.event / 2) * leaf.count)) await slicer.pause()
     }
     table.sharedFilter = this.#terms
   }
