@@ -51,12 +51,6 @@ export function axon4Cached(run: Run, commands?: number): Promise<void> {
       properties: { cache: 'true' }
     },
     {
-      name: 'Myelin, all direct',
-      connector: '4.13',
-      context: 'classic-all',
-      properties: { cache: 'true', allDirect: 'true' }
-    },
-    {
       name: 'Myelin, local bus',
       connector: '4.13',
       context: 'classic-local',

@@ -11,6 +11,8 @@ import type { Postgres } from './postgresql.js'
 const JAVA_OPTIONS = [
   '-Xms1g',
   '-Xmx1g',
+  '--enable-native-access=ALL-UNNAMED',
+  '--sun-misc-unsafe-memory-access=allow',
   '-Dorg.slf4j.simpleLogger.defaultLogLevel=error',
   '-Dorg.jboss.logging.provider=slf4j',
   '-Ddisable-axoniq-console-message=true',

@@ -73,7 +73,7 @@ t.test(
     const myelin = [process.execPath, shippedServer(), '-S', server.url]
     const settings = ['-Dtuned=true', `-Dmyelin=${myelin.join('\n')}`, ...XSTREAM_OPTIONS]
     const command = ['java', ...JAVA_OPTIONS, ...settings, '-cp', classPath, MAIN, server.address]
-    reportChecks(t, await run(command, { deadlineMs: 300_000 }), 19)
+    reportChecks(t, await run(command, { deadlineMs: 300_000 }), 20)
   }
 )
 
@@ -90,6 +90,6 @@ t.test('the Java code in the documentation is the code that this application run
     .join()
   const pages = ['how-to/forget-a-person', 'tutorials/axon-framework-4'].map(page => read(`docs/${page}.md`))
   const samples = [...pages.join().matchAll(/```java\n(.*?)```/gs)]
-  t.equal(samples.length, 4)
+  t.equal(samples.length, 5)
   for (const part of samples.flatMap(([, code]) => code!.split('\n\n'))) t.ok(sources.includes(part), part)
 })

@@ -90,8 +90,6 @@ record Setup(Configuration axon, CommandGateway gateway, Balances balances) impl
         var configurer = DefaultConfigurer.defaultConfiguration().registerComponent(AxonServerConfiguration.class, c -> server);
         if (Boolean.getBoolean("directCalls"))
             configurer.registerComponent(ManagedChannelCustomizer.class, c -> channel -> channel.intercept(new DirectCalls()));
-        if (Boolean.getBoolean("allDirect"))
-            configurer.registerComponent(ManagedChannelCustomizer.class, c -> channel -> channel.directExecutor());
         // The default local bus has this interceptor, so without it, only the other side's events would have metadata.
         configurer.onInitialize(c -> c.onStart(
                 () -> c.commandBus().registerHandlerInterceptor(new CorrelationDataInterceptor<>(c.correlationDataProviders()))));

@@ -18,8 +18,10 @@ import myelin.compat.tuning.DirectCalls;
 import org.axonframework.axonserver.connector.AxonServerConfiguration;
 import org.axonframework.axonserver.connector.AxonServerConnectionManager;
 import org.axonframework.axonserver.connector.ManagedChannelCustomizer;
+import org.axonframework.axonserver.connector.command.AxonServerCommandBus;
 import org.axonframework.commandhandling.CommandExecutionException;
 import org.axonframework.commandhandling.gateway.CommandGateway;
+import org.axonframework.commandhandling.gateway.DefaultCommandGateway;
 import org.axonframework.common.caching.WeakReferenceCache;
 import org.axonframework.config.AggregateConfigurer;
 import org.axonframework.config.Configuration;
@@ -108,6 +110,9 @@ public final class Main {
         check("a pooled processor replays after a reset", this::replay);
         check("a tracking processor has seen every event", this::tracking);
         check("200 aggregates updated in parallel have the correct counts", this::parallel);
+        if (Boolean.getBoolean("tuned")) {
+            check("local and routed commands share an aggregate", this::localCommands);
+        }
         checkErasures();
     }
 
@@ -209,6 +214,17 @@ public final class Main {
             }
         });
         eventually("all projected", () -> ids.stream().allMatch(id -> count(id) == 10));
+    }
+
+    private void localCommands() throws Exception {
+        var bus = ((AxonServerCommandBus) configuration.commandBus()).localSegment();
+        CommandGateway local = DefaultCommandGateway.builder().commandBus(bus).build();
+        String id = place("book");
+        for (int i = 1; i <= 20; i++) {
+            int items = (i % 2 == 0 ? commands : local).<Integer>sendAndWait(new AddItem(id, 1), 5, TimeUnit.SECONDS);
+            isTrue(items == i, "count " + items + " after " + i);
+        }
+        eventually("projected", () -> count(id) == 20);
     }
 
     private String place(String product) {
