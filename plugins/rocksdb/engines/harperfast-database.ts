@@ -45,6 +45,11 @@ export const SHORT_KEY_BYTES_MAX = 4096
 const POOLED_BYTES_MAX = 96
 const REUSED_VIEW_BYTES_MAX = 256
 const OPEN_FILES_MAX = 1000
+/**
+ * RocksDB keeps the Bloom filters of all files in memory, although most keys are read only by iterators, which ignore them. The default of
+ * 10 takes up to 140 MB for 100 million classic events. With 4, a lookup still skips five in six of the files that lack its key.
+ */
+const FILTER_BITS_PER_KEY = 4
 const INFO_LOG_BYTES_MAX = 1024 * 1024
 
 /** Opens or creates a database with binary keys and values, using the same memory limits as the other engines. */
@@ -58,6 +63,7 @@ export function openDatabase({ RocksDatabase }: HarperfastLibrary, location: str
     maxWriteBufferSizeToMaintain: 1,
     writeBufferSize: WRITE_BUFFER_BYTES,
     maxWriteBufferNumber: 3,
+    bloomFilterBitsPerKey: FILTER_BITS_PER_KEY,
     parallelismThreads: 2,
     maxOpenFiles: OPEN_FILES_MAX,
     maxLogFileSize: INFO_LOG_BYTES_MAX

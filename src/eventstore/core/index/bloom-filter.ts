@@ -25,7 +25,8 @@ export class BloomFilter {
   }
 
   mayContain(id: Hashes): boolean {
-    for (const layer of this.#layers) if (hasAllBits(layer, id)) return true
+    // The newest layers have the most ids.
+    for (let i = this.#layers.length - 1; i >= 0; i--) if (hasAllBits(this.#layers[i]!, id)) return true
     return false
   }
 
