@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { shippedServer } from '../../test/support/shipped-server.js'
+import { until } from '../../test/support/until.js'
 import { closedLoop, timed } from '../measuring/load.js'
 import { type Metric, quantile, ratioOf, type Series } from '../measuring/rounds.js'
 import type { Run } from '../measuring/run.js'
@@ -24,7 +25,7 @@ import {
 const SMALL_EVENTS = 1_000_000
 const RATIO_MAX = 1.3
 /** A server has finished its background work if it uses less than this share of a core during a window. */
-const IDLE = { share: 0.05, windowMs: 2000 }
+const IDLE = { share: 0.05, windowMs: 2000, deadlineMs: 3_600_000 }
 /** The default rate would be all that a scrub's time shows. */
 const PROPERTIES = { 'myelin.scrub.rate-max': '1GB' }
 const exec = promisify(execFile)
@@ -74,13 +75,14 @@ async function fillStores({ run, options, systems, sizes, titleOf }: Stores): Pr
   await Promise.all(systems.map(untilIdle))
 }
 
-/** Waits for checkpoints, merges of the index, and the building of filters. Resolves with the time that they took, to within a window. */
-async function untilIdle({ pids }: Myelin): Promise<number> {
-  for (let elapsedMs = 0; ; elapsedMs += IDLE.windowMs) {
+/** Waits for checkpoints, merges of the index, and the building of filters, and then for one more window. */
+async function untilIdle({ name, pids }: Myelin): Promise<void> {
+  const isIdle = async () => {
     const meter = new CpuMeter(pids)
     await delay(IDLE.windowMs)
-    if (meter.read().all < IDLE.share * 1000 * IDLE.windowMs) return elapsedMs
+    return meter.read().all < IDLE.share * 1000 * IDLE.windowMs
   }
+  await until(`the server with ${name} is idle`, isIdle, IDLE.deadlineMs)
 }
 
 /** After a start, the first new entities make a context build its Bloom filter. Until then, each of them costs a search. */
@@ -88,8 +90,11 @@ async function buildFilters({ run, options, systems, titleOf }: Stores): Promise
   const series: Series[] = []
   for (const system of systems) {
     const load = (await openLoad(system, { ...WORKLOADS['append-64'], ...options }))!
+    const startedMs = performance.now()
     const sample = await closedLoop(load, 2).finally(() => load.close())
-    series.push({ name: system.name, samples: [{ ...sample, elapsedMs: 2000 + (await untilIdle(system)) }] })
+    await untilIdle(system)
+    const elapsedMs = performance.now() - startedMs - IDLE.windowMs
+    series.push({ name: system.name, samples: [{ ...sample, elapsedMs }] })
   }
   run.record(titleOf('the first appends after a start, and the time until the filter is built'), series)
 }

@@ -34,13 +34,10 @@ export class AggregateFilter {
   /** Adds an aggregate. Must be called whenever an aggregate gets its first event. */
   add(aggregateId: string): void {
     if (this.#state === 'waiting' || this.#state === 'closed') return
-    const { stats, filterBytesMax } = this.options.indexMemory
-    const bytesBefore = this.#ids.bytes
-    const isAdded = this.#ids.add(bloomHashes(aggregateId), filterBytesMax - stats.filterBytes)
-    stats.filterBytes += this.#ids.bytes - bytesBefore
-    if (isAdded) return
+    const { indexMemory } = this.options
+    if (indexMemory.addToFilter(this.#ids, bloomHashes(aggregateId))) return
     this.#disable(
-      { filterBytesMax },
+      { filterBytesMax: indexMemory.filterBytesMax },
       'the aggregate Bloom filters have reached their memory limit, which slows down appends to new aggregates; raise myelin.event.aggregate-filter-size to 4 bytes per aggregate on this node'
     )
   }

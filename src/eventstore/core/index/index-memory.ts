@@ -1,5 +1,6 @@
 import { type Clock, Mutex, Semaphore, systemClock, yieldToEventLoop } from '../../../kernel/index.js'
 import { CacheBudget } from '../../../storage/index.js'
+import type { BloomFilter, Hashes } from './bloom-filter.js'
 
 const CONCURRENT_SEARCHES_MAX = 128
 
@@ -8,7 +9,7 @@ export interface IndexMemoryOptions {
   readonly filterBytesMax?: number
   /** Node-wide capacity, in aggregates, of the caches of highest sequence numbers and snapshot status. Defaults to 400,000. */
   readonly cachedAggregatesMax?: number
-  /** A context builds its filter after this many state store lookups for nonexistent aggregates, or searches of unfiltered tag tables. Defaults to 256. */
+  /** A context builds its filter after this many lookups on disk that the filter might have saved. Defaults to 256. */
   readonly missesBeforeFilter?: number
 }
 
@@ -37,6 +38,14 @@ export class IndexMemory {
     this.aggregateCacheBudget = new CacheBudget(options.cachedAggregatesMax ?? 400_000)
     this.filterBytesMax = options.filterBytesMax ?? 64 * 1024 * 1024
     this.missesBeforeFilter = options.missesBeforeFilter ?? 256
+  }
+
+  /** Adds an id to a filter, and charges its growth. Returns false if the budget does not allow that. */
+  addToFilter(filter: BloomFilter, id: Hashes): boolean {
+    const bytesBefore = filter.bytes
+    const isAdded = filter.add(id, this.filterBytesMax - this.stats.filterBytes)
+    this.stats.filterBytes += filter.bytes - bytesBefore
+    return isAdded
   }
 
   /** Runs one step of building a filter. Steps of all contexts run one at a time, and client calls are served between them. */

@@ -15,9 +15,8 @@ const FIRST_LAYER_BYTES = 4 * 1024 * 1024
  * only after all its terms have been added, and never changes, so there are no false negatives.
  */
 export class SharedTermFilter {
-  readonly #terms = new BloomFilter(FIRST_LAYER_BYTES)
+  #terms = new BloomFilter(FIRST_LAYER_BYTES)
   #searches = 0
-  #chargedBytes = 0
   #isFull = false
 
   constructor(private readonly options: Pick<ContextOptions, 'indexMemory' | 'log' | 'name'>) {}
@@ -43,25 +42,22 @@ export class SharedTermFilter {
     table.sharedFilter = this.#terms
   }
 
-  /** Returns the memory to the budget. No `add` may be running. */
+  /** Returns the filter's memory to the node's budget. Call it only after the last `add` has ended. */
   close(): void {
-    this.options.indexMemory.stats.filterBytes -= this.#chargedBytes
-    this.#chargedBytes = 0
+    this.options.indexMemory.stats.filterBytes -= this.#terms.bytes
+    this.#terms = new BloomFilter(FIRST_LAYER_BYTES)
   }
 
   #addLeaf(leaf: SSTableBlock): boolean {
-    const { stats, filterBytesMax } = this.options.indexMemory
     for (let entry = 0; entry < leaf.count; entry++) {
       const { bytes, start, end } = leaf.termBytes(entry)
-      if (!this.#terms.add(bloomHashesOfBytes(bytes, start, end), filterBytesMax - stats.filterBytes))
+      if (!this.options.indexMemory.addToFilter(this.#terms, bloomHashesOfBytes(bytes, start, end)))
         return false
-      stats.filterBytes += this.#terms.bytes - this.#chargedBytes
-      this.#chargedBytes = this.#terms.bytes
     }
     return true
   }
 
-  /** The tables that have been added keep using the filter. */
+  /** Adds no further tables. The filter is still complete for those that use it already. */
   #stopGrowing(): void {
     const { indexMemory, log, name } = this.options
     this.#isFull = true

@@ -46,8 +46,8 @@ export class SSTableFiles {
   }
 
   /**
-   * Opens a gapless sequence of tables, starting with one that has the first token. Each table must match the event files. If tables overlap, the largest
-   * is chosen. All other tables are deleted.
+   * Opens a gapless sequence of tables, starting with one that has the first token. Each table must match the event files. If tables
+   * overlap, the largest is chosen. All other tables are deleted.
    */
   async openAll(): Promise<SSTable[]> {
     const { fs } = this.options

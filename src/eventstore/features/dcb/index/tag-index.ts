@@ -24,7 +24,10 @@ import { TableSearcher } from './table-searcher.js'
 /** Maximum number of full memtables waiting to be flushed. At this limit, indexing of new events is postponed. */
 const IMMUTABLE_MEMTABLES_MAX = 2
 const TABLES_PER_COMPACTION = 8
-/** A cold search reads a block of each large table, so there should be few. `cacheKey` can number the blocks of 4 GiB. */
+/**
+ * Fewer, larger tables mean fewer disk reads per search. This must stay below 4 GiB, because a `cacheKey` has room for only 2^20 blocks of
+ * a file.
+ */
 const TABLE_BYTES_MAX = 3 * 1024 * 1024 * 1024
 /** `rulesOut` cannot pause, so it gives up on criteria that would need more lookups than this. */
 const QUICK_LOOKUPS_MAX = 512

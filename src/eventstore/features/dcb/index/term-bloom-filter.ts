@@ -10,7 +10,7 @@ import {
 import type { Term, TermBytes } from '../../../core/tags/terms.js'
 
 const BYTES_PER_TERM = 2
-/** Maximum size of a filter, since every open table keeps its filter in memory. A table with more terms than this uses the `SharedTermFilter`. */
+/** Every open table keeps its filter in memory. A table with too many terms for this size uses the `SharedTermFilter` instead. */
 const BYTES_MAX = 1024 * 1024
 /** On disk, the filter follows the last block: `u32 checksum, u32 length`, then the bits. */
 const HEADER_BYTES = 8
