@@ -32,7 +32,8 @@ export const CACHE_MUTANTS: readonly CacheMutant[] = [
     ['this.#expiry.schedule(HOLD_MS_MAX)', '', 'only for a moment']
   ]),
   ...mutantsOf('src/eventstore/features/dcb/index/shared-term-filter', 'eventstore/dcb/tag-index.slow', [
-    ['for await (', 'table.sharedFilter = this.#terms; for await (', 'stays within its memory']
+    ['for await (', 'table.sharedFilter = this; for await (', 'only once that has all its terms'],
+    ['return this.#isClosed ||', 'return', 'leaves its memory to the other contexts']
   ]),
   ...mutantsOf('src/client/events/decision-run', ENTITY_CACHE, [
     ['generation: basis?.generation.id', 'generation: undefined', 'appends without reading'],

@@ -255,11 +255,27 @@ t.test('tables that are too large for a filter share one, once searches have rea
   t.equal(stats.filterBytes, 0)
 })
 
-t.test('the shared filter stays within its memory, and the remaining tables are searched', async t => {
+t.test('a table uses the shared filter only once that has all its terms', async t => {
+  const { store, eventStore } = await openUnfiltered({ missesBeforeFilter: 1 })
+  const { indexMemory } = eventStore
+  const addToFilter = indexMemory.addToFilter.bind(indexMemory)
+  const stored = Array.from({ length: 20 }, (_, i) => 100 * i + 99)
+  const missed = new Set<number>()
+  indexMemory.addToFilter = (filter, id) => {
+    for (const token of stored) if (isDecided(store, 0, [token])) missed.add(token)
+    return addToFilter(filter, id)
+  }
+  await searchFor(store, 2000)
+  await untilIndexIdle(store)
+  t.ok(isDecided(store, 0, [2000]))
+  t.same([...missed], [])
+})
+
+t.test('a shared filter that does not fit leaves its memory to the other contexts', async t => {
   const { store, eventStore } = await openUnfiltered({ missesBeforeFilter: 1, filterBytesMax: 2048 })
   await searchFor(store, 2000)
   await untilIndexIdle(store)
-  t.equal(eventStore.indexMemory.stats.filterBytes, 2048)
+  t.equal(eventStore.indexMemory.stats.filterBytes, 0)
   t.notOk(isDecided(store, 0, [2000]))
   t.ok(await findsAll(store))
 })

@@ -54,7 +54,7 @@ export class SSTable implements IndexTable, JobFile, SSTableRange {
   readonly level: number
   filter!: TermBloomFilter
   /** Set once the `SharedTermFilter` has all terms of this table. */
-  sharedFilter: BloomFilter | undefined
+  sharedFilter: Pick<BloomFilter, 'mayContain'> | undefined
   readonly cacheId: number
   readonly #reads = new InFlightTracker()
   #root!: SSTableBlock
