@@ -153,27 +153,30 @@ type Endpoint = Pick<System, 'pids' | 'connect'>
 const filled = new WeakMap<Endpoint, Record<string, number>>()
 
 /**
- * Fills an empty store with a multiple of 1,000 events. Each entity gets ten, which are as far apart as possible. Resolves with the events
- * per second in each tenth.
+ * Fills an empty store with a multiple of 1,000 events. Each entity gets ten, `eventsPerPass` in each pass over all entities, so they are
+ * as far apart as possible. Resolves with the events per second in each pass.
  */
 export async function fill(
   system: Endpoint,
   events: number,
-  options: ConnectOptions = {}
+  options: ConnectOptions = {},
+  eventsPerPass: 1 | 2 = 1
 ): Promise<number[]> {
   const client = await system.connect(options)
   const entities = events / EVENTS_PER_ENTITY
+  const entitiesPerBatch = BATCH_EVENTS / eventsPerPass
   const rates: number[] = []
-  for (let firstSequence = 0; firstSequence < EVENTS_PER_ENTITY; firstSequence++) {
+  for (let firstSequence = 0; firstSequence < EVENTS_PER_ENTITY; firstSequence += eventsPerPass) {
     let next = 0
     const loop = async () => {
       while (next < entities) {
-        next += BATCH_EVENTS
-        await client.appendBatch!({ firstEntity: next - BATCH_EVENTS, entities: BATCH_EVENTS, firstSequence })
+        const firstEntity = next
+        next += entitiesPerBatch
+        await client.appendBatch!({ firstEntity, entities: entitiesPerBatch, firstSequence })
       }
     }
     const { elapsedMs } = await timed(() => Promise.all(Array.from({ length: 8 }, loop)))
-    rates.push((1000 * entities) / elapsedMs)
+    rates.push((1000 * entities * eventsPerPass) / elapsedMs)
   }
   await client.close()
   markFilled(system, events, options)

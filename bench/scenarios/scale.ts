@@ -61,9 +61,11 @@ async function scale(run: Run, kind: 'classic' | 'DCB'): Promise<void> {
 }
 
 async function fillStores({ run, options, systems, sizes, titleOf }: Stores): Promise<void> {
+  // The aggregate index costs a lookup and two keys per pass and aggregate. With ten passes, the filling alone would take over two hours.
+  const eventsPerPass = options.classic ? 2 : 1
   const series: Series[] = []
   for (const [i, system] of systems.entries()) {
-    const rates = await fill(system, sizes[i]!, options)
+    const rates = await fill(system, sizes[i]!, options, eventsPerPass)
     // It fails if a file is deleted meanwhile, but still prints the sum.
     const { stdout } = await exec('du', ['-sm', 'data'], { cwd: system.server().directory }).catch(
       error => error
@@ -71,7 +73,7 @@ async function fillStores({ run, options, systems, sizes, titleOf }: Stores): Pr
     const sample = { perSecond: quantile(rates.slice(-3), 0.5), megabytes: Number.parseInt(stdout, 10) }
     series.push({ name: system.name, samples: [sample] })
   }
-  run.record(titleOf('the last 30% of the filling, and the size on disk'), series)
+  run.record(titleOf('the last three passes of the filling, and the size on disk'), series)
   await Promise.all(systems.map(untilIdle))
 }
 
