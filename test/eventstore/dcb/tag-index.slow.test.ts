@@ -313,3 +313,28 @@ t.test('the tables survive a restart after retention has deleted a part of the f
   t.equal(await reopen(), tables)
   t.equal(await reopen(() => fs.put(path, fs.contentOf(path).subarray(0, -1))), 0, 'a damaged trailer')
 })
+
+/** Deletes the segments that end at or before the token. */
+async function deleteSegments({ machine, store }: Member, before: number): Promise<number> {
+  machine.useFeatureVersion!(machine.featureVersionMax!)
+  const { firstToken } = store.state.segments.segmentOf(before)
+  while (store.firstToken() < firstToken) await deleteStep(store, firstToken)
+  return firstToken
+}
+
+t.test('a table whose trailer cannot be read is rebuilt', async t => {
+  const options = dcbDisk(undefined, LARGE)
+  const fs = options.fs as FaultyFileSystem
+  const member = await Member.open(options)
+  await fill(member.store, 5000)
+  await member.checkpoint()
+  await untilIndexIdle(member.store)
+  const firstToken = await deleteSegments(member, 2000)
+  await member.close()
+  fs.injectFault((operation, path) =>
+    operation === 'read' && path.startsWith(`${TABLES}/0-`) ? new Error('EIO') : undefined
+  )
+  const { store } = await Member.open(options)
+  t.match(await untilIndexIdle(store), { unindexedEvents: 0 })
+  t.equal((await source(store, { ...ODD, from: firstToken })).length, (5000 - firstToken) / 2)
+})

@@ -161,7 +161,8 @@ export class SSTableFiles {
   async #originalLayoutOf(table: TableName): Promise<number[]> {
     const layout = this.#layoutOf(table)
     if (table.firstToken >= this.segments.firstToken) return layout
-    const stored = await withFile(this.options.fs, join(this.#directory, table.name), 'read', readLayout)
+    const path = join(this.#directory, table.name)
+    const stored = await withFile(this.options.fs, path, 'read', file => readLayout(file).catch(() => []))
     return [...stored.filter(token => token < layout[0]!), ...layout]
   }
 
@@ -185,7 +186,10 @@ function encodeLayout(layout: readonly number[]): Buffer {
   return trailer
 }
 
-/** The trailer needs no checksum, because a wrong result gives a wrong seed. That is also the case for a table of 0.5, which has none. */
+/**
+ * The trailer needs no checksum, because a wrong result gives a wrong seed, and the table is rebuilt. That is also the case if the trailer
+ * cannot be read, and for a table of 0.5, which has none.
+ */
 async function readLayout(file: OpenFile): Promise<number[]> {
   const size = await file.size()
   const end = Buffer.alloc(Math.min(size, TRAILER_BYTES_MAX))
