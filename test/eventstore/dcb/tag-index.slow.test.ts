@@ -338,3 +338,22 @@ t.test('a table whose trailer cannot be read is rebuilt', async t => {
   t.match(await untilIndexIdle(store), { unindexedEvents: 0 })
   t.equal((await source(store, { ...ODD, from: firstToken })).length, (5000 - firstToken) / 2)
 })
+
+t.test('the tables survive a crash right after retention has deleted the first', async t => {
+  const options = dcbDisk(undefined, LARGE)
+  const crashed = await Member.open(options)
+  await fill(crashed.store, 2500)
+  const { tables } = await untilIndexIdle(crashed.store)
+  await crashed.checkpoint()
+  await deleteSegments(crashed, 2000)
+  const remaining = (await untilIndexIdle(crashed.store)).tables
+  t.ok(remaining > 0 && remaining < tables)
+  await options.store.close()
+  const member = await Member.open(options)
+  t.equal(member.store.feature(dcbFeature).indexStats.tables, tables)
+  member.machine.useFeatureVersion!(member.machine.featureVersionMax!)
+  await member.sequencer.follow(options.history.entries.length)
+  await member.checkpoint()
+  await untilIndexIdle(member.store)
+  t.equal((await options.fs.list(TABLES)).length, remaining, 'a checkpoint lets the files go')
+})

@@ -291,10 +291,12 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
     return this.changes.save()
   }
 
-  checkpointed({ segments }: ContextCheckpoint): void {
+  checkpointed(checkpoint: ContextCheckpoint): void {
+    const { segments } = checkpoint
+    const firstToken = this.context.options.schema.firstToken(checkpoint)
     this.index.flushBefore(this.deps.retention.expiredBefore)
-    this.index.checkpointed(segments.nextToken)
-    this.indexes.next?.checkpointed(segments.nextToken)
+    this.index.checkpointed(firstToken, segments.nextToken)
+    this.indexes.next?.checkpointed(firstToken, segments.nextToken)
   }
 
   close(): Promise<void> {
