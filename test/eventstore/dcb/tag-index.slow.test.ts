@@ -1,6 +1,7 @@
 import t from 'tap'
 import type { IndexFile } from '../../../src/eventstore/core/feature.js'
 import type { IndexMemoryOptions } from '../../../src/eventstore/core/index/index-memory.js'
+import { TermBloomFilter } from '../../../src/eventstore/features/dcb/index/term-bloom-filter.js'
 import { aggregateFeature, type ContextStore, dcbFeature } from '../../../src/eventstore/index.js'
 import { StorageFullError } from '../../../src/storage/index.js'
 import type { FaultyFileSystem } from '../../../src/storage/testing.js'
@@ -356,4 +357,27 @@ t.test('the tables survive a crash right after retention has deleted the first',
   await member.checkpoint()
   await untilIndexIdle(member.store)
   t.equal((await options.fs.list(TABLES)).length, remaining, 'a checkpoint lets the files go')
+})
+
+t.test('the shared filter does not fill up with the tags that retention has deleted', async t => {
+  const { forTerms } = TermBloomFilter
+  TermBloomFilter.forTerms = () => forTerms(0)
+  t.teardown(() => Object.assign(TermBloomFilter, { forTerms }))
+  // The filter has room for 8,192 tags, and the context never has more than 4,500.
+  const index = { missesBeforeFilter: 1, filterBytesMax: 16 * 1024 }
+  const member = await Member.open(dcbDisk(undefined, { ...LARGE, index }))
+  const { store } = member
+  await fill(store, 2000)
+  for (let head = 3000; head <= 11_000; head += 1000) {
+    await fill(store, 1000)
+    const firstToken = await deleteSegments(member, head - 1500)
+    await untilIndexIdle(store)
+    await source(store, { from: firstToken, criteria: [{ tags: [ownTag(head)] }] })
+    await untilIndexIdle(store)
+    const stored = Array.from({ length: head - firstToken }, (_, i) => firstToken + i)
+    t.ok(isDecided(store, firstToken, [head]), `after ${head} events`)
+    t.notOk(stored.some(token => isDecided(store, firstToken, [token])))
+  }
+  await member.close()
+  t.equal(member.eventStore.indexMemory.stats.filterBytes, 0)
 })

@@ -83,8 +83,10 @@ export class TagIndex {
   /** The head at the last checkpoint. Only tables before this token are compacted, because later tables are deleted on restart. */
   #durableToken: number
   #isOpen = false
+  #sharedFilter: SharedTermFilter
+  /** The context's first token when the shared filter was created. */
+  #sharedFilterToken: number
   readonly #files: SSTableFiles
-  readonly #sharedFilter: SharedTermFilter
   readonly #tasks: readonly BackgroundTask[]
   readonly #cancellation = { cancelled: false }
   readonly #catchUpSlicer: TimeSlicer
@@ -97,6 +99,7 @@ export class TagIndex {
     this.#catchUpSlicer = this.#createSlicer()
     this.#files = new SSTableFiles(options, segments, indexVersion.version)
     this.#sharedFilter = new SharedTermFilter(options)
+    this.#sharedFilterToken = segments.firstToken
     this.tableSearcher = new TableSearcher(
       options,
       segments,
@@ -365,7 +368,18 @@ export class TagIndex {
     if (this.#sharedFilter.isWanted) this.#wake()
   }
 
+  /** A Bloom filter cannot forget terms, so it is replaced once most of its events have been deleted. No `add` may be running. */
+  #renewSharedFilter(): void {
+    const { firstToken, nextToken } = this.segments
+    if (firstToken - this.#sharedFilterToken <= nextToken - firstToken) return
+    this.#sharedFilter.close()
+    this.#sharedFilter = new SharedTermFilter(this.options)
+    this.#sharedFilterToken = firstToken
+    for (const table of this.#tables) table.sharedFilter = undefined
+  }
+
   #nextFiltering(): Promise<void> | undefined {
+    this.#renewSharedFilter()
     const table = this.#sharedFilter.isWanted ? this.#tables.find(({ hasFilter }) => !hasFilter) : undefined
     return table && this.#sharedFilter.add(table, this.#createSlicer())
   }
