@@ -35,6 +35,9 @@ export const CACHE_MUTANTS: readonly CacheMutant[] = [
     ['for await (', 'table.sharedFilter = this; for await (', 'only once that has all its terms'],
     ['return this.#isClosed ||', 'return', 'leaves its memory to the other contexts']
   ]),
+  ...mutantsOf('src/eventstore/features/dcb/index/tag-index', 'eventstore/dcb/tag-index.slow', [
+    ['table.sharedFilter = undefined;', ';', 'does not fill up with the tags that retention has deleted']
+  ]),
   ...mutantsOf('src/client/events/decision-run', ENTITY_CACHE, [
     ['generation: basis?.generation.id', 'generation: undefined', 'appends without reading'],
     ['cache.end(basis);', ';', 'an append names the generation'],
