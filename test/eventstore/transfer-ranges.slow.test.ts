@@ -162,6 +162,20 @@ t.test('the number and size of the ranges in a response are bounded', async t =>
   t.ok(encodeInventory({ segments: [1], ranges: long }).length < 4 * 1024 * 1024)
 })
 
+t.test('the receiver remembers each range without keeping its items in memory', async t => {
+  const [source, target] = [await openStore(), await openStore()]
+  await change(source, FROM, new SeededRandom(1), 200)
+  const staging = createStaging(target)
+  await transfer(new KeySpaceScan(source, SCHEMA.keyKinds, FROM), staging, Number.POSITIVE_INFINITY)
+  const ranges = await staging.begin()
+  const retained = new Set(ranges.flatMap(({ start, end }) => [start.buffer, end.buffer]))
+  t.ok(ranges.length > 2)
+  t.same(
+    [...retained].map(({ byteLength }) => byteLength).filter(bytes => bytes > 128 * 1024),
+    []
+  )
+})
+
 function createStaging(store: MemoryKeyValueStore): StateStaging {
   return new StateStaging(store, SCHEMA.keyKinds, TO, keySpace =>
     purgeKeySpaces(store, SCHEMA.keyKinds, [keySpace])

@@ -1,4 +1,5 @@
 import assert from 'node:assert'
+import { retainableSlice } from '../../../kernel/index.js'
 import type { KeyValueStore } from '../../../storage/index.js'
 import { decodeKeyValues, toAbsoluteKey } from '../../core/state/key-values.js'
 import { bucketForContext, prefixEnd } from '../../core/state/keys.js'
@@ -47,16 +48,18 @@ export class StateStaging {
 
   async write(chunk: RangeChunk): Promise<void> {
     assert(!this.#complete, 'no chunk may follow the last range')
-    if (chunk.isUnchanged) this.#reuse(chunk.end)
+    // The bounds of all ranges are kept, and a view would keep the items in memory too.
+    const end = retainableSlice(chunk.end)
+    if (chunk.isUnchanged) this.#reuse(end)
     else {
       this.#fragments.push(Buffer.from(chunk.items))
       if (chunk.hasMore) return
       const items = Buffer.concat(this.#fragments)
       this.#fragments = []
-      await this.#replace(chunk.end, items)
+      await this.#replace(end, items)
     }
-    this.#at = chunk.end
-    this.#complete = isLastKeyRange(chunk.end)
+    this.#at = end
+    this.#complete = isLastKeyRange(end)
   }
 
   #reuse(end: Buffer): void {
