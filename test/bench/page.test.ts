@@ -56,10 +56,12 @@ t.test('subjects are measured alternately, without their warm-up', async t => {
 })
 
 t.test(
-  'the page opens with its limits, and shows losses and wins with the median ratio of the rounds',
+  'the page opens with applications, and shows losses and wins with the median ratio of the rounds',
   async t => {
     const page = renderPage(RESULTS)['docs/benchmarks.md']!
-    t.equal(/^## .*/m.exec(page)![0], '## Limits of these results')
+    const [introduction, first] = page.split('\n## ')
+    t.match(introduction, '(#limits-of-these-results)')
+    t.match(first, /^A TypeScript application\n/)
     t.match(page, '--:|\n| append | one node | Fast | 0.25 |\n| source & more | one node | Slow | 0.50 |\n\n')
     t.match(page, '| append | Myelin | 2,000 |  | 1.00 / 20.0 | 50.0 (40.0) | 5.00 |')
     t.match(page, '|  | Fast | 4,000 | **0.25** | 1.00 / 20.0 | 50.0 | 5.00 |')
