@@ -48,7 +48,7 @@ export class StateStaging {
 
   async write(chunk: RangeChunk): Promise<void> {
     assert(!this.#complete, 'no chunk may follow the last range')
-    // The bounds of all ranges are kept, and a view would keep the items in memory too.
+    // This key is kept until the transfer ends. As a slice of the chunk, it would pin the whole chunk.
     const end = retainableSlice(chunk.end)
     if (chunk.isUnchanged) this.#reuse(end)
     else {

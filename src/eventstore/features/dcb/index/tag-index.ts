@@ -78,8 +78,8 @@ export class TagIndex {
   #immutable: Memtable[] = []
   #active: Memtable
   #obsolete: SSTable[] = []
-  /** Tables of deleted events, until a checkpoint records the deletion. A restart before that would rebuild the whole index without them. */
-  #expired: SSTable[] = []
+  /** Tables of deleted events. They stay until a checkpoint records the deletion, or else a crash would force a rebuild of the index. */
+  #pendingRemoval: SSTable[] = []
   /** The head at the last checkpoint. Only tables before this token are compacted, because later tables are deleted on restart. */
   #durableToken: number
   #isOpen = false
@@ -194,8 +194,8 @@ export class TagIndex {
 
   checkpointed(firstToken: number, nextToken: number): void {
     this.#durableToken = nextToken
-    this.#obsolete.push(...this.#expired.filter(table => table.nextToken <= firstToken))
-    this.#expired = this.#expired.filter(table => table.nextToken > firstToken)
+    this.#obsolete.push(...this.#pendingRemoval.filter(table => table.nextToken <= firstToken))
+    this.#pendingRemoval = this.#pendingRemoval.filter(table => table.nextToken > firstToken)
     this.#wake()
   }
 
@@ -203,7 +203,7 @@ export class TagIndex {
   dropDeleted(): void {
     const { firstToken } = this.segments
     const isLive = ({ nextToken }: IndexTable) => nextToken > firstToken
-    this.#expired.push(...this.#tables.filter(table => !isLive(table)))
+    this.#pendingRemoval.push(...this.#tables.filter(table => !isLive(table)))
     this.#tables = this.#tables.filter(isLive)
     this.#immutable = this.#immutable.filter(isLive)
     if (!isLive(this.#active)) this.#active = new Memtable(firstToken)
@@ -247,7 +247,10 @@ export class TagIndex {
   /** Reindexes the events from this token on. Resolves once their old tables are deleted. */
   discardFrom(token: number): Promise<void> {
     this.matchCache = new MatchCache(this.options.cache)
-    const tables = [...this.#expired.splice(0), ...this.#tables.filter(table => table.nextToken > token)]
+    const tables = [
+      ...this.#pendingRemoval.splice(0),
+      ...this.#tables.filter(table => table.nextToken > token)
+    ]
     this.#tables = this.#tables.filter(table => table.nextToken <= token)
     this.#immutable = []
     this.#active = new Memtable(this.#tables.at(-1)?.nextToken ?? this.segments.firstToken)
@@ -258,7 +261,7 @@ export class TagIndex {
     this.#cancellation.cancelled = true
     await Promise.all([this.indexing, ...this.#tasks.map(task => task.stop())])
     this.#sharedFilter.close()
-    const tables = [...this.#tables.splice(0), ...this.#obsolete.splice(0), ...this.#expired.splice(0)]
+    const tables = [...this.#tables.splice(0), ...this.#obsolete.splice(0), ...this.#pendingRemoval.splice(0)]
     this.#active = new Memtable(this.segments.firstToken)
     for (const table of tables) await table.close()
   }
