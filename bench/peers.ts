@@ -12,7 +12,11 @@ import { SCENARIOS, type ScenarioName } from './scenarios/index.js'
 const { values } = parseArgs({ options: { ...BENCHMARK_OPTIONS, 'render-only': { type: 'boolean' } } })
 const file = join(repository, RESULTS_FILE)
 const results: Results = existsSync(file) ? JSON.parse(readFileSync(file, 'utf8')) : {}
-const names = values['render-only'] ? [] : select(Object.keys(SCENARIOS) as ScenarioName[], values.only)
+// Filling 100 million events takes hours, so those sections are measured only if `--only` names them.
+const offered = (Object.keys(SCENARIOS) as ScenarioName[]).filter(
+  name => values.only !== undefined || !name.startsWith('scale-')
+)
+const names = values['render-only'] ? [] : select(offered, values.only)
 const environment = names.length > 0 ? describeEnvironment() : undefined
 
 for (const name of names) {

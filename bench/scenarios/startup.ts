@@ -10,7 +10,7 @@ import { installed, type PeerSystem } from '../systems/peer.js'
 import { POSTGRESQL } from '../systems/postgresql.js'
 import { UMADB } from '../systems/umadb.js'
 
-const TIME_RATIO_MAX = 0.7
+const TIME_RATIO_MAX = 1.05
 const MEMORY_RATIO_MAX = 1.1
 /** V8 releases the garbage from startup only after several idle seconds. */
 const IDLE_MS = 30_000

@@ -1,5 +1,5 @@
 import { LAST_RELEASE, releaseServer } from '../../test/upgrade/last-release.js'
-import { ratioOf } from '../measuring/rounds.js'
+import { ratioOf, type Schedule } from '../measuring/rounds.js'
 import type { Run } from '../measuring/run.js'
 import { residentMegabytes } from '../measuring/usage.js'
 import { select } from '../options.js'
@@ -24,6 +24,12 @@ type RowName = keyof typeof ROWS
 
 /** The rows to measure, each with the lowest acceptable ratio of Myelin's rate to that of each peer that has a target. */
 type Targets = { readonly [row in RowName]?: Readonly<Record<string, number>> }
+
+/** A classic context writes a checkpoint every few seconds of these loads. A shorter round would measure whether it contains one. */
+const LONG_ROUNDS: { readonly [row in RowName]?: Partial<Schedule> } = {
+  'classic-append-64': { seconds: 8 },
+  'classic-bulk': { seconds: 4 }
+}
 
 export function oneNode(run: Run): Promise<void> {
   return compareWithPeers(run, 1, [UMADB, POSTGRESQL, NATS], {
@@ -103,7 +109,8 @@ export async function lastRelease(run: Run): Promise<void> {
     await withSystems(
       versions.map(version => () => Myelin.start({ ...version, tls })),
       async systems => {
-        for (const name of names) await compareSystems(run, systems, WORKLOADS[name], { warmUpSeconds: 2.5 })
+        for (const name of names)
+          await compareSystems(run, systems, WORKLOADS[name], { warmUpSeconds: 2.5, ...LONG_ROUNDS[name] })
       }
     )
 }
