@@ -18,14 +18,14 @@ const LOAD = {
 const STEADY: Interval = {
   recovery: LOAD,
   steady: LOAD,
-  usage: { a: { pid: 1, residentBytes: 100 * MiB, descriptors: 100 } },
+  usage: { a: { pid: 1, residentBytes: 100 * MiB, cacheGrowthBytes: 0, descriptors: 100 } },
   counters: {}
 }
 
 const readingIn = (read: Percentiles) => ({ ...LOAD, latencyMs: { ...LOAD.latencyMs, read } })
 const endingWith = (last: Partial<Interval>) => evaluateIntervals([STEADY, STEADY, { ...STEADY, ...last }])
 const using = (mebibytes: number, descriptors: number, pid = 1) => ({
-  usage: { a: { pid, residentBytes: mebibytes * MiB, descriptors } }
+  usage: { a: { pid, residentBytes: mebibytes * MiB, cacheGrowthBytes: 0, descriptors } }
 })
 
 t.test('memory and descriptors may grow by 20 %, and no more', async t => {

@@ -6,8 +6,10 @@ export type Percentiles = Readonly<Record<'p50' | 'p90' | 'p99', number>>
 
 export interface NodeUsage {
   readonly pid: number
-  /** The peak over the whole interval. */
+  /** The peak over the whole interval, less `cacheGrowthBytes`. */
   readonly residentBytes: number
+  /** What the read cache holds beyond its initial size, at the end of the interval. */
+  readonly cacheGrowthBytes: number
   /** The median near the end of the interval. */
   readonly descriptors: number
 }

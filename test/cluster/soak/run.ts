@@ -40,7 +40,9 @@ const { values } = parseArgs({
     /** The time between two kills. */
     'interval-seconds': { type: 'string', default: '300' },
     /** Operations per second, over all contexts. */
-    rate: { type: 'string', default: '100' }
+    rate: { type: 'string', default: '100' },
+    /** Lets the read cache grow, as it does by default. */
+    'growing-cache': { type: 'boolean', default: false }
   }
 })
 const intervalMs = Number(values['interval-seconds']) * 1000
@@ -108,7 +110,7 @@ async function soak(): Promise<void> {
 
 async function createSubject(name: string): Promise<Subject> {
   console.log(`Creating the ${name} cluster and its first entities`)
-  const cluster = new SoakCluster(intervalMs)
+  const cluster = new SoakCluster(intervalMs, values['growing-cache'])
   const histories = new ContextHistories(cluster)
   const subject = { name, cluster, histories, load: new MixedLoad(cluster, histories, subjects.length + 1) }
   subjects.push(subject)
@@ -125,9 +127,11 @@ async function runInterval(index: number, { cluster, load }: Subject): Promise<I
   await delay((0.5 - SAMPLING_FRACTION) * intervalMs)
   const { usage, counters } = await cluster.measure(SAMPLING_FRACTION * intervalMs)
   const steady = load.takeMeasurements()
+  const cacheGrowth = NODES.map(node => [`${node} cache growth MiB`, usage[node]!.cacheGrowthBytes / 2 ** 20])
   print(`${index + 1} steady`, steady, {
     ...takeNoise(),
     ...Object.fromEntries(usageStats(usage)),
+    ...(values['growing-cache'] && Object.fromEntries(cacheGrowth)),
     ...counters
   })
   return { recovery, steady, usage, counters }

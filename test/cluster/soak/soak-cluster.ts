@@ -1,6 +1,7 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
+import { defaultNumber } from '../../../src/kernel/index.js'
 import { runMyelin } from '../../support/command-line.js'
 import { until } from '../../support/until.js'
 import { ManyContexts, NODES } from '../processes/many-contexts.js'
@@ -12,6 +13,8 @@ const [SURVIVOR, ...VICTIMS] = NODES
 const DESCRIPTOR_SAMPLES = 9
 /** Writing this to `clear_refs` resets the peak resident set size. See proc_pid_clear_refs(5). */
 const RESET_PEAK = '5'
+const CACHE_SIZE = 'myelin.event.read-cache-size'
+const CACHE_INITIAL_BYTES = defaultNumber(CACHE_SIZE)
 const FULL_FRACTION = 0.98
 const BACKUP_DEADLINE_MS = 600_000
 
@@ -22,24 +25,22 @@ export class SoakCluster extends ManyContexts {
   #backups = 0
   #backup: Promise<void> | undefined
 
-  constructor(intervalMs: number) {
+  constructor(intervalMs: number, hasGrowingCache: boolean) {
     super(CONTEXTS, {
       isDcb: index => index % 2 === 1,
       propertiesOf: node => ({
         'axoniq.axonserver.tags.node': node,
         // An hour must produce as many files as years do. A node keeps 128 segments open, and must reach that number before the baseline.
         'axoniq.axonserver.event.segment-size': '64KB',
-        // By default, the cache would grow with its misses, which would look like a leak.
-        'myelin.event.read-cache-size': '48MB',
+        ...(!hasGrowingCache && { [CACHE_SIZE]: String(CACHE_INITIAL_BYTES) }),
         'myelin.scrub.interval': String(intervalMs)
       })
     })
   }
 
-  /** Returns whether the read cache of the node that is never killed has reached its limit. */
+  /** Returns whether the read cache of the node that is never killed has reached its initial size. */
   async isCacheFull(): Promise<boolean> {
-    const limitBytes = await this.#metric(SURVIVOR, 'myelin.read.cache.limit')
-    return (await this.#metric(SURVIVOR, 'myelin.read.cache.used')) >= FULL_FRACTION * limitBytes
+    return (await this.#metric(SURVIVOR, 'myelin.read.cache.used')) >= FULL_FRACTION * CACHE_INITIAL_BYTES
   }
 
   /** Starts a new period for the peak memory of each node. */
@@ -74,8 +75,11 @@ export class SoakCluster extends ManyContexts {
         await delay(durationMs / DESCRIPTOR_SAMPLES)
         samples.push(readdirSync(`${proc}/fd`).length)
       }
-      const residentBytes = 1024 * Number(/VmHWM:\s+(\d+)/.exec(readFileSync(`${proc}/status`, 'utf8'))![1])
-      return [node, { pid, residentBytes, descriptors: quantile(samples, 0.5) }] as const
+      const peakBytes = 1024 * Number(/VmHWM:\s+(\d+)/.exec(readFileSync(`${proc}/status`, 'utf8'))![1])
+      const cacheBytes = await this.#metric(node, 'myelin.read.cache.used')
+      const cacheGrowthBytes = Math.max(0, cacheBytes - CACHE_INITIAL_BYTES)
+      const residentBytes = peakBytes - cacheGrowthBytes
+      return [node, { pid, residentBytes, cacheGrowthBytes, descriptors: quantile(samples, 0.5) }] as const
     }
     return {
       usage: Object.fromEntries(await Promise.all(NODES.map(usageOf))),
